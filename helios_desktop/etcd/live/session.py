@@ -104,13 +104,10 @@ class EtcdSession:
         self._name = options.name
         self._endpoint = endpoint
         self._on_observation = options.on_observation
-        self._on_members = options.on_members
-        self._node = options.node
+        self._options = options
         self._earlier = options.earlier
         """None as soon as the server has proved to be of that cluster."""
-        self._may_try = options.may_try
         self._now_ns = options.now_ns
-        self._phase_ns = options.phase_ns
         self._pace = options.pace
         self._slowdown = options.pace.promised
         """As the fold knows it."""
@@ -153,7 +150,7 @@ class EtcdSession:
         if self._phase is Phase.IDLE:
             self._announce(Phase.CONNECTING)
         while not self._is_stopping:
-            async with contextlib.aclosing(_Link(self._endpoint, self._may_try)) as link:
+            async with contextlib.aclosing(_Link(self._endpoint, self._options.may_try)) as link:
                 self._link = link
                 link.client.on_lost = self._log_watch.on_closed
                 link.client.before_login = partial(self._confirm_earlier_member, link)
@@ -230,7 +227,7 @@ class EtcdSession:
             text = msgspec.json.encode(change).decode()
             self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.SENT, text, PACE))
         period_ns *= self._pace.slowdown
-        return (period_ns - (self._now_ns() - self._phase_ns - offset_ns) % period_ns) / NS
+        return (period_ns - (self._now_ns() - self._options.phase_ns - offset_ns) % period_ns) / NS
 
     def _ms_since(self, since_ns: int) -> float:
         return round((self._now_ns() - since_ns) / 1e6, 1)
@@ -436,7 +433,7 @@ class EtcdSession:
             found = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
             names = self._members.names()
             if found and self._phase is Phase.LIVE:
-                self._on_members(
+                self._options.on_members(
                     {names.get(member_id) or hexadecimal(member_id): address for member_id, address in found.items()}
                 )
             if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
@@ -478,7 +475,7 @@ class EtcdSession:
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
         outcome = "failed, and is retried" if phase is Phase.BACKOFF else phase
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
-        attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._node
+        attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._options.node
         change = ConnectionChange(
             phase,
             failure.cause,

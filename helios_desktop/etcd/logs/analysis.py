@@ -28,15 +28,10 @@ from helios_desktop.etcd.logs.findings.symptoms import MemberLines, find_symptom
 from helios_desktop.etcd.logs.findings.warnings import with_warnings
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
+from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.clocks import correct_clocks
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id
-from helios_desktop.etcd.logs.timeline.identities import (
-    ClusterLogs,
-    MemberLog,
-    SpanNs,
-    identify,
-    merge_spans,
-)
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, MemberLog, SpanNs, identify
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes
 from helios_desktop.etcd.logs.timeline.members import MemberTimeline, Run
 

@@ -146,10 +146,10 @@ class Master:
         """Return after one round trip to the shell."""
         await self._query("", timeout_s)
 
-    async def query(self, script: str, *arguments: str, timeout_s: float = QUERY_TIMEOUT_S) -> list[str]:
+    async def query(self, script: str, *arguments: str) -> list[str]:
         """Run a fixed POSIX script without privileges, and return its lines. Several can run at once."""
         # `jobs` makes the shell forget those that have ended.
-        return await self._query(f"jobs >/dev/null; set -- {shlex.join(arguments)}\n({script})", timeout_s)
+        return await self._query(f"jobs >/dev/null; set -- {shlex.join(arguments)}\n({script})", QUERY_TIMEOUT_S)
 
     async def _query(self, command: str, timeout_s: float | None) -> list[str]:
         tag = f"{self._marker}-{next(self._numbers)}"

@@ -132,11 +132,7 @@ class Address:
     @property
     def may_be_local(self) -> bool:
         """Return False if the host is the IP address of another machine. A name is known only once it is resolved."""
-        try:
-            ipaddress.ip_address(self.host)
-        except ValueError:
-            return True
-        return self.is_loopback
+        return self.is_loopback or not is_ip(self.host)
 
     @property
     def is_encrypted(self) -> bool:
@@ -166,6 +162,15 @@ def short_name(addresses: Sequence[Address]) -> str:
         return ""
     first, others = addresses[0].name, len(addresses) - 1
     return f"{first} + {others}" if others else first
+
+
+def is_ip(host: str) -> bool:
+    """Return whether the host is an IP address, and not a name."""
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 def _is_host(host: str) -> bool:

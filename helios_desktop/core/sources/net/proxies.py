@@ -10,7 +10,7 @@ from ipaddress import ip_address, ip_network
 from typing import TYPE_CHECKING, Final
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.address import Address, is_ip
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of, status_text
 
 if TYPE_CHECKING:
@@ -90,11 +90,9 @@ def _find_as_curl(address: Address) -> tuple[str, str]:
 
 def matches(host: str, entry: str) -> bool:
     """Return whether an entry of `no_proxy` is the host itself, a parent domain, or a CIDR network that contains it."""
-    try:
-        ip = ip_address(host)
-    except ValueError:
+    if not is_ip(host):
         host, entry = host.lower(), entry.lower()
         return bool(entry) and (host == entry or host.endswith(f".{entry.removeprefix('.')}"))
     with suppress(ValueError):
-        return ip in ip_network(entry.strip("[]"), strict=False)
+        return ip_address(host) in ip_network(entry.strip("[]"), strict=False)
     return False

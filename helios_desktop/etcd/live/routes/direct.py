@@ -41,13 +41,13 @@ TLS_PAUSE_S: Final = 5.0
 
 @dataclass(frozen=True)
 class DirectStream:
-    """A `Stream` of a `DirectRoute`."""
+    """A `PortConnection` of a `DirectRoute`."""
 
     may_carry_secrets: bool
     find_cause: Callable[[BaseException | None], Awaitable[Failure]]
 
     async def explain(self, error: BaseException | None) -> Failure:
-        """See `Stream`."""
+        """See `PortConnection`."""
         return await self.find_cause(error)
 
 

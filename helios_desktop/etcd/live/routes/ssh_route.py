@@ -60,7 +60,7 @@ class _Port:
 
 @dataclass
 class SshStream:
-    """See `Stream`. With an encrypted `address`, TLS ends here and not on the machine."""
+    """See `PortConnection`. With an encrypted `address`, TLS ends here and not on the machine."""
 
     site: Site
     port: _Port
@@ -72,7 +72,7 @@ class SshStream:
     opened_s: float = field(default_factory=time.monotonic)
 
     async def explain(self, error: BaseException | None) -> Failure:
-        """See `Stream`."""
+        """See `PortConnection`."""
         is_new = time.monotonic() - self.opened_s < _NEW_STREAM_S
         try:
             self.port.failure = await self._find_cause(error, is_new=is_new) or _CLOSED

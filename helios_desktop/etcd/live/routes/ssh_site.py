@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.address import WILDCARD_HOSTS, Address, is_ip
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
@@ -100,8 +100,7 @@ class Site:
         host = self.target or "127.0.0.1"
         if self.is_local:
             hosts = await self._listeners(port)
-            wildcards = {"0.0.0.0", "::"}  # noqa: S104 - nothing listens here
-            if host in hosts or not wildcards.isdisjoint(hosts):
+            if host in hosts or not WILDCARD_HOSTS.isdisjoint(hosts):
                 return Address("http", host, port)
             # Several members can share a machine, each with its own loopback address.
             if hosts and not self.target.startswith("127."):
@@ -146,7 +145,7 @@ class Site:
             arguments.append("-verify_return_error")
             # SSH has identified the machine itself. Which of its addresses the certificate lists does not matter.
             if name := tls.server_name or ("" if self.is_local else address.host):
-                arguments += ["-verify_ip" if _is_ip(name) else "-verify_hostname", name]
+                arguments += ["-verify_ip" if is_ip(name) else "-verify_hostname", name]
         return await self._open_with_rights(_OPENSSL, *arguments)
 
     async def read_log(self, request: LogRequest) -> NodeLog:
@@ -228,11 +227,3 @@ def _kernel_address(digits: str) -> str:
     words = (bytes.fromhex(digits[start : start + 8])[::-1] for start in range(0, len(digits), 8))
     address = ipaddress.ip_address(b"".join(words))
     return str(getattr(address, "ipv4_mapped", None) or address)
-
-
-def _is_ip(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.stops import Downtime, Stops
 from helios_desktop.etcd.logs.history import LoggedOutage
+from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
-from helios_desktop.etcd.logs.timeline.identities import SpanNs, merge_spans
+from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 

@@ -15,7 +15,8 @@ from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
 from helios_desktop.etcd.logs.parse.line import Burst, LogFile
 from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS
 from helios_desktop.etcd.logs.parse.tally import merged, similar
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs, merge_spans
+from helios_desktop.etcd.logs.parse.thinning import merge_spans
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs
 from helios_desktop.etcd.logs.timeline.members import NEVER
 
 _MARGIN_NS: Final = 10 * NS

@@ -97,14 +97,19 @@ def _merged(group: list[_Ranked]) -> LogLine:
 
 def joined_ranges(ranges: Iterable[tuple[int, int]], limit: int) -> list[tuple[int, int]]:
     """Return ranges of seconds in order and without overlap. The shortest gaps are closed until `limit` are left."""
-    joined, gap = sorted(ranges), 1
-    while True:
-        ranges, joined = joined, []
-        for first, last in ranges:
-            if joined and first - joined[-1][1] <= gap:
-                joined[-1] = joined[-1][0], max(last, joined[-1][1])
-            else:
-                joined.append((first, last))
-        if len(joined) <= max(limit, 1):
-            return joined
+    joined, gap = merge_spans(ranges, 1), 1
+    while len(joined) > max(limit, 1):
         gap *= 2
+        joined = merge_spans(joined, gap)
+    return joined
+
+
+def merge_spans(spans: Iterable[tuple[int, int]], gap: int) -> list[tuple[int, int]]:
+    """Return the spans in order. Those that are at most `gap` apart, in the same unit, become one."""
+    merged: list[tuple[int, int]] = []
+    for first, last in sorted(spans):
+        if merged and first - merged[-1][1] <= gap:
+            merged[-1] = merged[-1][0], max(merged[-1][1], last)
+        else:
+            merged.append((first, last))
+    return merged

@@ -10,6 +10,7 @@ from typing import Final
 
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
+from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id, read_config, read_entry
 from helios_desktop.etcd.logs.timeline.holes import find_holes
 
@@ -195,17 +196,6 @@ def _share_seconds(file: LogFile, parts: list[_Part]) -> None:
             part.written.append(seconds[index])
             index += 1
         part.written = merge_spans(part.written, NS)
-
-
-def merge_spans(spans: Iterable[SpanNs], gap_ns: int) -> list[SpanNs]:
-    """Return the spans in order. Those that are at most `gap_ns` apart become one."""
-    merged: list[SpanNs] = []
-    for first_ns, last_ns in sorted(spans):
-        if merged and first_ns - merged[-1][1] <= gap_ns:
-            merged[-1] = (merged[-1][0], max(merged[-1][1], last_ns))
-        else:
-            merged.append((first_ns, last_ns))
-    return merged
 
 
 def _adopt(parts: list[_Part]) -> None:

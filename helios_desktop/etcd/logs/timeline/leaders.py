@@ -11,8 +11,9 @@ from typing import Final, TypeVar
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
+from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, as_id
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs, merge_spans
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs
 from helios_desktop.etcd.logs.timeline.members import NEVER, MemberTimeline, Run, Stay, Timers, read_timeline
 
 T = TypeVar("T")

@@ -3,10 +3,12 @@
 The revision rises, while the number of keys and the revision of the last compaction stay.
 """
 
+from dataclasses import replace
 from functools import partial
 
-from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, is_measured
+from helios_desktop.core.cluster.rules.rule import Graph
 from helios_desktop.core.model.report import MemberReport
+from helios_desktop.etcd.rules.storage import key_flood
 from helios_desktop.etcd.rules.storage.space import (
     CHECK_SIZES,
     COMPACT_REGULARLY,
@@ -22,25 +24,18 @@ def _history(report: MemberReport) -> int | None:
     return None if revision is None or compacted is None else max(0, revision - compacted)
 
 
-RULE = Rule(
+RULE = replace(
+    key_flood.RULE,
     name="no_compaction",
     condition=partial(find_lack_of_space, rule="no_compaction"),
-    scope=Scope.CONDITION,
-    topic="space",
-    rank=61,
-    reads="the sizes and the quota of the database, the number of keys, the revision and that of the last compaction",
     label="Not compacted",
     active="history that is not compacted is {probably}filling the database",
     resolved="history that was not compacted was {probably}filling the database{duration} ({detail})",
     why="the old versions of all keys take space until the history is compacted",
-    begins="The database began to run out of space",
-    ends="It was no longer running out of space",
     advice=REMEDIES[HISTORY],
     review=(CHECK_SIZES, COMPACT_REGULARLY),
     graphs=(
         Graph("history", "History", "", "How many revisions each member has kept since its last compaction.", _history),
         "quota",
     ),
-    can_see=is_measured,
-    explains={"low_space", "filling_up"},
 )
