@@ -121,14 +121,15 @@ async def resolve_cluster(
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:
         source, environment = await _with_local_access(source, environment)
-    tls = _tls(source, saved_cluster)
+    saved = saved_cluster or SavedCluster(id="", name="", addresses=())  # without one, the defaults apply
+    tls = _tls(source, saved)
     addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
     if source.allows_plain_text and saved_cluster is None and not tls.is_requested:
         addresses = tuple(map(_without_assumed_tls, addresses, split_addresses(source.name)))
-    username = source.username or ("" if saved_cluster is None else saved_cluster.username)
-    allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
+    username = source.username or saved.username
+    allows_plain_text = source.allows_plain_text or saved.allows_plain_text
     _check_tls_options(source, addresses)
-    jump_hosts = _jump_hosts(source, saved_cluster, addresses)
+    jump_hosts = _jump_hosts(source, saved, addresses)
     if not 0 <= source.metrics_port <= MAX_PORT:
         raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
     # Without a username, secrets in the environment are not for a source that has no tokens.
@@ -145,31 +146,26 @@ async def resolve_cluster(
         credentials = await _ask_password(username, short_name(addresses), prompt) if username else Credentials()
     can_change = bool(source.password_file or source.token_file or saved_cluster)
     config = ClusterConfig(
-        short_name(addresses),
+        short_name(addresses) if saved_cluster is None else saved.name,
         addresses,
         credentials,
+        environment=saved.environment,
+        colour=saved.colour,
+        topics=saved.topics,
+        opaque_token_life_s=saved.opaque_token_life_s,
+        login_path=saved.login_path,
+        saved_id=saved.id,
         tls=tls,
         allows_plain_text=allows_plain_text,
-        metrics_port=source.metrics_port or (0 if saved_cluster is None else saved_cluster.metrics_port),
+        metrics_port=source.metrics_port or saved.metrics_port,
         jump_hosts=jump_hosts,
         ask=prompt,
         is_unattended=is_unattended,
         read_credentials=partial(_read_again, source, find_credentials) if can_change else None,
     )
     if config.skips_verify:
-        _log.warning("%s: %s %s", config.name, NOT_VERIFIED, NOT_VERIFIED_ADVICE)
-    if saved_cluster is None:
-        return config
-    return replace(
-        config,
-        name=saved_cluster.name,
-        environment=saved_cluster.environment,
-        colour=saved_cluster.colour,
-        topics=saved_cluster.topics,
-        opaque_token_life_s=saved_cluster.opaque_token_life_s,
-        login_path=saved_cluster.login_path,
-        saved_id=saved_cluster.id,
-    )
+        _log.warning("%s: %s %s", short_name(addresses), NOT_VERIFIED, NOT_VERIFIED_ADVICE)
+    return config
 
 
 @contextmanager
@@ -238,13 +234,11 @@ def _without_assumed_tls(address: Address, text: str) -> Address:
     return replace(address, scheme="http") if is_assumed else address
 
 
-def _jump_hosts(
-    source: SourceOptions, saved_cluster: SavedCluster | None, addresses: Sequence[Address]
-) -> tuple[Address, ...]:
+def _jump_hosts(source: SourceOptions, saved: SavedCluster, addresses: Sequence[Address]) -> tuple[Address, ...]:
     if source.jump_host and not any(address.is_ssh for address in addresses):
         raise InvalidSourceError("A jump host has no effect without SSH: use ssh://HOST, or leave it out.")
     try:
-        return parse_jump_hosts(source.jump_host or ("" if saved_cluster is None else saved_cluster.jump_host))
+        return parse_jump_hosts(source.jump_host or saved.jump_host)
     except AddressError as error:
         raise InvalidSourceError(str(error)) from None
 
@@ -311,10 +305,9 @@ def _path(text: str) -> Path | None:
     return Path(text) if text else None
 
 
-def _tls(source: SourceOptions, saved_cluster: SavedCluster | None) -> Tls:
+def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
     if source.key_file and not source.cert_file:
         raise InvalidSourceError("A private key needs its certificate: add --cert FILE.")
-    saved = saved_cluster or SavedCluster(id="", name="", addresses=())
     return Tls(
         str(source.ca_file or saved.ca_file),
         str(source.cert_file or saved.cert_file),

@@ -9,7 +9,7 @@ frozenset of a Literal, and a mapping from names to any of them.
 
 import sys
 from collections.abc import Mapping, Sequence
-from typing import Annotated, Any
+from typing import Annotated, Any, TypedDict, Unpack
 
 import msgspec
 from msgspec import NODEFAULT, Meta, Struct, inspect
@@ -19,23 +19,10 @@ PositiveFloat = Annotated[float, Meta(gt=0, le=sys.float_info.max)]
 """The upper bound excludes infinity."""
 
 
-def setting_info(
-    title: str,
-    about: str = "",
-    *,
-    unit: str = "",
-    example: str = "",
-    choices: Mapping[str, str] | None = None,
-    is_secret: bool = False,
-    is_path: bool = False,
-    is_reloadable: bool = False,
-    is_computed: bool = False,
-) -> Meta:
-    """Return the metadata that describes a setting or a section, for use in `Annotated`.
+class _Details(TypedDict, total=False):
+    """The optional arguments of `setting_info`. `Setting` has their defaults.
 
-    Args:
-        title: The label in the dialog and in the example file.
-        about: One or two sentences of help.
+    Attributes:
         unit: Shown after a number.
         example: A value in TOML syntax, for a string with a pattern or a setting whose default is None. For a table, a
             whole line.
@@ -45,16 +32,25 @@ def setting_info(
         is_reloadable: The gateway applies a change on SIGHUP; all others need a restart.
         is_computed: The default depends on the system, so the docs leave it out.
     """
-    extra = {
-        "unit": unit,
-        "example": example,
-        "choices": choices or {},
-        "is_secret": is_secret,
-        "is_path": is_path,
-        "is_reloadable": is_reloadable,
-        "is_computed": is_computed,
-    }
-    return Meta(title=title, description=about, extra=extra)
+
+    unit: str
+    example: str
+    choices: Mapping[str, str]
+    is_secret: bool
+    is_path: bool
+    is_reloadable: bool
+    is_computed: bool
+
+
+def setting_info(title: str, about: str = "", **details: Unpack[_Details]) -> Meta:
+    """Return the metadata that describes a setting or a section, for use in `Annotated`.
+
+    Args:
+        title: The label in the dialog and in the example file.
+        about: One or two sentences of help.
+        **details: See `_Details`.
+    """
+    return Meta(title=title, description=about, extra=dict(details))
 
 
 class Setting(Struct, frozen=True):
