@@ -24,12 +24,12 @@ from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_budget import KeptEvents
+from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import (
     ClusterHealth,

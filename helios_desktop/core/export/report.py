@@ -164,7 +164,7 @@ def _template_values(
     shown = sorted(lines, key=lambda row: list(_SIGNS).index(_sign(row)))[:MAX_LINES]
     unjudged = ["The recording was not analyzed"] if reader.lacks_events() else []
     title, reason = report_summary.headline(summary, unjudged or doubts(timeline.periods(), within))
-    notes = [note for note in reader.notes() if note.at_ns < span[1] and (note.until_ns or note.at_ns) >= span[0]]
+    notes = [note for note in reader.notes() if within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
     is_simulated = any(session.end.is_simulated for session in sessions)
     return {
         "program": f"Helios Desktop {program_version()}",

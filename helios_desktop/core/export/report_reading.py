@@ -18,13 +18,13 @@ from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.graphs.query import recorded_runs, series_of
-from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
+from helios_desktop.core.journal.copying import TimeSlice, split_at_holes, time_slices
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest, compute_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_filter import EventFilter, Within
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import slice_start

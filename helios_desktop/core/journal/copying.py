@@ -18,27 +18,10 @@ from helios_desktop.core.journal.notes import COLUMNS, Note, put
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
 from helios_desktop.core.model.compression import compress
+from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.timestamps import EpochNs
 
 _EVENTS_PER_STEP: Final = 1_000
-
-
-@dataclass(frozen=True)
-class Within:
-    """The time range [since_ns, until_ns). None means that there is no limit."""
-
-    since_ns: EpochNs | None = None
-    until_ns: EpochNs | None = None
-
-    @property
-    def min_ns(self) -> int:
-        """The start, or the lowest possible time if there is none."""
-        return -(2**63) if self.since_ns is None else self.since_ns
-
-    @property
-    def max_ns(self) -> int:
-        """The end (exclusive), or the highest possible time if there is none."""
-        return LAST if self.until_ns is None else self.until_ns
 
 
 @dataclass(frozen=True)
@@ -98,8 +81,9 @@ def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> 
         if oldest is None or newest is None:
             return None
         begin, end = oldest.first_seq, newest.last_seq
-        first = reader.first_from(begin, end, within.min_ns)
-        last = reader.first_from(begin, end, within.max_ns) - 1
+        since_ns, until_ns = within.range_ns
+        first = reader.first_from(begin, end, since_ns)
+        last = reader.first_from(begin, end, until_ns) - 1
         has_state = bool(_checkpoint_numbers(reader, run, first - 1))
         return _time_slice(reader, run, first, last, is_begun=first > begin or has_state, is_ended=last == end)
 
@@ -334,15 +318,13 @@ def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Seq
 
 def gaps_within(reader: JournalReader, within: Within) -> list[RecordingGap]:
     """Return the gaps that overlap a time range, oldest first."""
-    return [gap for gap in reader.gaps() if gap.until_ns >= within.min_ns and gap.since_ns < within.max_ns]
+    return [gap for gap in reader.gaps() if within.overlaps(gap.since_ns, gap.until_ns)]
 
 
 def notes_within(reader: JournalReader, within: Within) -> list[Note]:
     """Return the notes that overlap a time range, oldest first."""
     return [
-        note
-        for note in reader.notes()
-        if max(note.until_ns or note.at_ns, note.at_ns) >= within.min_ns and note.at_ns < within.max_ns
+        note for note in reader.notes() if within.overlaps(note.at_ns, max(note.until_ns or note.at_ns, note.at_ns))
     ]
 
 

@@ -2,7 +2,7 @@
 
 import sqlite3
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Final, Self
 
 import msgspec
 from msgspec import Struct
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity, severity_of
+from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import Int64, Kind, Observation
 from helios_desktop.core.model.timestamps import EpochNs
@@ -49,34 +49,8 @@ _encode: Final = msgspec.json.Encoder().encode
 _decode: Final = msgspec.json.Decoder(_Details).decode
 
 
-class JournalRow(Struct, frozen=True, gc=False):
-    """A stored event as the timeline lists it, without its body.
-
-    Attributes:
-        id: The event's number.
-        at_ns: The event's time.
-        type: The event's type, such as "snapshot".
-        node: The node that the event is about.
-        observer: The name of the connection that reported the event.
-        severity: The severity of the event's type.
-        is_derived: The monitor inferred the event instead of receiving it.
-        summary: The text for the timeline.
-        seq: The number of the observation that reported the event.
-    """
-
-    id: int
-    at_ns: EpochNs
-    type: str
-    node: str
-    observer: str
-    severity: Severity
-    is_derived: bool
-    summary: str
-    seq: int
-
-
 class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
-    """An event as it was read from a journal. Decode it with `event`, or with `row` for a list.
+    """An event as it was read from a journal. Decode it with `event`.
 
     Attributes:
         id: The event's number.
@@ -86,7 +60,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
         node: The node that the event is about.
         observer: The name of the connection that reported the event.
         is_derived: `Event.is_derived`, as 0 or 1.
-        summary: The text for the timeline; None for a periodic message.
+        summary: The event in one line; "" for a periodic message.
         raw: The observation's text, which can be truncated.
         details: The rest of the event as JSON; for a periodic message, its line in the chunk.
     """
@@ -98,7 +72,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
     node: str
     observer: str
     is_derived: int
-    summary: str | None
+    summary: str
     raw: str
     details: str | ChunkLine
 
@@ -128,16 +102,10 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
             is_pushed=details.is_pushed,
         )
 
-    def row(self) -> JournalRow:
-        """Return the event as the timeline lists it."""
-        check_cancelled()
-        text = self.summary or ""
-        if isinstance(self.details, ChunkLine):
-            text = summary(plain_event(self.details.observation(), self.node))
-        severity, is_derived = severity_of(self.type), bool(self.is_derived)
-        return JournalRow(
-            self.id, self.at_ns, self.type, self.node, self.observer, severity, is_derived, text, self.seq
-        )
+    def with_summary(self) -> Self:
+        """Return the event with its `summary`, for which a periodic message must be decoded."""
+        event = self.event() if isinstance(self.details, ChunkLine) else None
+        return self if event is None else replace(self, summary=summary(event))
 
 
 def is_periodic(event: Event) -> bool:
@@ -182,7 +150,7 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
         if line.periodic is not None:
             offset, event_type, node = line.periodic
             number = first_event + offset
-            yield StoredEvent(number, line.received_ns, seq, event_type, node, line.observer, 0, None, line.text, line)
+            yield StoredEvent(number, line.received_ns, seq, event_type, node, line.observer, 0, "", line.text, line)
 
 
 def event_columns(number: int, seq: int, event: Event) -> EventRow:

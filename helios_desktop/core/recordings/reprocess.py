@@ -13,11 +13,12 @@ from helios_desktop.core.cluster.history.series import SeriesStore, Versions, ne
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
-from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, split_at_holes
+from helios_desktop.core.journal.copying import TimeSlice, gaps_within, notes_within, split_at_holes
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
+from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint

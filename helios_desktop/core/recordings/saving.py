@@ -17,7 +17,6 @@ from helios_desktop.core.cluster.history.series import SamplesError, longest_sam
 from helios_desktop.core.journal.copying import (
     CopyPart,
     TimeSlice,
-    Within,
     copy_gaps,
     copy_notes,
     copy_part,
@@ -41,6 +40,7 @@ from helios_desktop.core.journal.manifest import Manifest, cluster_meta
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
 

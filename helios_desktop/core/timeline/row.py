@@ -1,5 +1,6 @@
 """A row of the timeline, its kinds, and the query that selects rows."""
 
+import math
 import struct
 from collections.abc import Iterator
 from enum import StrEnum
@@ -157,9 +158,7 @@ class Row(Struct, frozen=True, kw_only=True):
 
     def overlaps(self, chosen: EventFilter) -> bool:
         """Return whether any part of the row's time is in the time range of the filter."""
-        return (chosen.until_ns is None or self.at_ns < chosen.until_ns) and (
-            chosen.since_ns is None or self.is_lasting or self.until_ns >= chosen.since_ns
-        )
+        return chosen.overlaps(self.at_ns, math.inf if self.is_lasting else self.until_ns)
 
     def matches(self, chosen: EventFilter, matcher: TextMatcher, event: Event | None) -> bool:
         """Return whether a filter selects the row, ignoring the time range.

@@ -5,9 +5,9 @@ import unicodedata
 
 import pytest
 
-from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, phrases, tokens, visible_text
+from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, PatternError, TextMatcher, phrases, tokens
 
-SEEN = visible_text("node2 leads, term 7", "leader_change", "node2", "gw1.example:8443")
+SEEN = SEPARATOR.join(("node2 leads, term 7", "leader_change", "node2", "gw1.example:8443"))
 RAW = '{"type":"status","data":{"leader_id":"node2","note":"größer"}}'
 
 
@@ -50,8 +50,8 @@ def test_search_words_match_the_beginning_of_words(text: str, is_found: bool) ->
     ],
 )
 def test_synonyms_find_event_types(text: str, event_type: str) -> None:
-    assert TextMatcher(EventFilter(text=text)).matches(visible_text("", event_type, "node2", "gw1:80"), "")
-    assert not TextMatcher(EventFilter(text=text)).matches(visible_text("", "uptime", "node2", "gw1:80"), "")
+    assert TextMatcher(EventFilter(text=text)).matches(SEPARATOR.join(("", event_type, "node2", "gw1:80")), "")
+    assert not TextMatcher(EventFilter(text=text)).matches(SEPARATOR.join(("", "uptime", "node2", "gw1:80")), "")
 
 
 def test_pattern_is_searched_only_in_the_visible_text() -> None:

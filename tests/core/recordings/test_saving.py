@@ -14,7 +14,6 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.journal import files
 from helios_desktop.core.journal.appender import add_note
-from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.database import create_recording, open_journal
 from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader
 from helios_desktop.core.journal.manifest import MissingSpan, compute_manifest, read_manifest
@@ -23,6 +22,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
+from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.recordings.state_at import position_at, state_at_time
 from tests.core.journal.life import (
