@@ -7,8 +7,8 @@ import dataclasses
 import sqlite3
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from itertools import islice, pairwise
-from typing import Any, Final
+from itertools import chain, islice, pairwise
+from typing import Final
 
 from msgspec.structs import astuple, replace
 
@@ -16,7 +16,7 @@ from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, ChunkHead
 from helios_desktop.core.journal.events import insert_events
 from helios_desktop.core.journal.notes import COLUMNS, Note, put
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
-from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
+from helios_desktop.core.journal.writer import NOT_FETCHED, PUT_CHECKPOINT, PUT_GAP, RecordingGap
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.timestamps import EpochNs
@@ -284,16 +284,11 @@ def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: Cop
 
 def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> None:
     """Merge gaps into the target file's table `gap`, sorted by time and without duplicates. The caller commits."""
-    columns = "since_ns, until_ns, reason, lost"
-    rows = connection.execute(f"SELECT {columns} FROM gap").fetchall()  # noqa: S608 - our own names
-    known = [RecordingGap(*row) for row in rows]
+    known = [RecordingGap(*row) for row in connection.execute("SELECT since_ns, until_ns, reason, lost FROM gap")]
     all_gaps = sorted(dict.fromkeys([*known, *gaps]), key=lambda gap: (gap.since_ns, gap.until_ns))
     connection.execute("DELETE FROM gap")
     for gap in all_gaps:
-        connection.execute(
-            f"INSERT INTO gap ({columns}) VALUES (?, ?, ?, ?)",  # noqa: S608 - our own names
-            (gap.since_ns, gap.until_ns, gap.reason, gap.lost),
-        )
+        connection.execute(PUT_GAP, dataclasses.astuple(gap))
 
 
 def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Sequence[CopyPart]) -> None:
@@ -362,23 +357,9 @@ def _begin_run(connection: sqlite3.Connection, part: CopyPart) -> int:
 
 def _copy_checkpoints(reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, run: int) -> None:
     time_slice = part.time_slice
-    numbers = reader.connection.execute(
-        "SELECT seq FROM checkpoint WHERE seq BETWEEN ? AND ? AND run = ? ORDER BY seq",
-        (time_slice.first_seq, time_slice.last_seq, time_slice.run.id),
-    )
-    columns = "seq, at_ns, run, next_event, fold, state, samples"
-    for state in part.states:
-        row = (state.seq, state.at_ns, run, state.next_event, state.fold, state.state, compress(state.samples))
-        _insert_checkpoint(connection, part, row)
-    for (seq,) in numbers.fetchall():
-        row = reader.connection.execute(f"SELECT {columns} FROM checkpoint WHERE seq = ?", (seq,)).fetchone()  # noqa: S608 - ours
-        _insert_checkpoint(connection, part, (*row[:2], run, *row[3:]))
-
-
-def _insert_checkpoint(connection: sqlite3.Connection, part: CopyPart, row: tuple[Any, ...]) -> None:
-    seq, at_ns, run, next_event, *rest = row
-    connection.execute(
-        "INSERT OR IGNORE INTO checkpoint (seq, at_ns, run, next_event, fold, state, samples) "
-        "VALUES (?, ?, ?, ?, ?, ?, ?)",
-        (seq + part.seq_shift, at_ns, run, next_event + part.event_shift, *rest),
-    )
+    select = "SELECT seq FROM checkpoint WHERE seq BETWEEN ? AND ? AND run = ? ORDER BY seq"
+    numbers = reader.select(select, time_slice.first_seq, time_slice.last_seq, time_slice.run.id)
+    made = (dataclasses.astuple(dataclasses.replace(state, samples=compress(state.samples))) for state in part.states)
+    stored = (reader.select("SELECT * FROM checkpoint WHERE seq = ?", seq) for (seq,) in numbers)
+    for seq, at_ns, _run, next_event, *contents in chain(made, chain.from_iterable(stored)):
+        connection.execute(PUT_CHECKPOINT, (seq + part.seq_shift, at_ns, run, next_event + part.event_shift, *contents))

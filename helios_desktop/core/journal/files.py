@@ -33,6 +33,7 @@ from helios_desktop.core.journal.errors import (
 from helios_desktop.core.journal.manifest import MANIFEST, Manifest, compute_manifest, encode_manifest
 from helios_desktop.core.journal.missing_source import missing_source
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.files import (
     PARTS,
@@ -230,8 +231,7 @@ class NewFile:
         """
         with closing(JournalReader(self.path)) as reader:
             manifest = replace(compute_manifest(reader), program=program, created_ns=now_ns)
-        with self.connection:
-            self.connection.execute("INSERT OR REPLACE INTO meta VALUES (?, ?)", (MANIFEST, encode_manifest(manifest)))
+        Writer(self.connection).describe({MANIFEST: encode_manifest(manifest)})
         return manifest
 
 
@@ -247,8 +247,10 @@ def new_recording(target: Path) -> Iterator[NewFile]:
     """
     unfinished = temporary_sibling(target, ".part")
     try:
-        _refuse_folder(target)
-        _refuse_locked(target)
+        if target.is_dir():
+            raise RecordingError(f"{target} is a folder. Add a file name.")
+        if is_locked(target):
+            raise RecordingError(f"{target} is being written by another process. Choose another file name or folder.")
         with closing(create_recording(unfinished)) as connection:
             # After any error the file is deleted, so it needs no rollback, and no sync before it is complete.
             connection.execute("PRAGMA journal_mode = OFF")
@@ -260,12 +262,6 @@ def new_recording(target: Path) -> Iterator[NewFile]:
         raise unwritable(target, error) from error
     finally:
         remove(unfinished)
-
-
-def _refuse_locked(path: Path) -> None:
-    """Raise `RecordingError` if another process is recording into this file."""
-    if is_locked(path):
-        raise RecordingError(f"{path} is being written by another process. Choose another file name or folder.")
 
 
 def _replace(new: Path, target: Path) -> None:
@@ -280,11 +276,6 @@ def _replace(new: Path, target: Path) -> None:
         raise
     if old is not None:
         remove(old)
-
-
-def _refuse_folder(target: Path) -> None:
-    if target.is_dir():
-        raise RecordingError(f"{target} is a folder. Add a file name.")
 
 
 def _sync(path: Path) -> None:

@@ -25,8 +25,6 @@ BETWEEN_RUNS: Final = "not recording"
 DELETED: Final = "let go"
 """The reason of a gap that retention left within a run. Programs read it, so it never changes."""
 
-_encode: Final = msgspec.json.Encoder().encode
-
 
 class MissingSpan(Struct, frozen=True):
     """A period that is partly or completely missing from a recording.
@@ -84,18 +82,16 @@ class Manifest(Struct, frozen=True):
     remarks: tuple[str, ...] = ()
 
 
-_decode: Final = msgspec.json.Decoder(Manifest).decode
-
-
 def read_manifest(reader: JournalReader) -> Manifest:
     """Return the stored manifest of a recording with the current number of notes, or the current facts about a journal.
 
     Raises `sqlite3.Error`.
     """
-    stored = decode_manifest(reader.meta().get(MANIFEST, ""))
-    if stored is not None:
-        return replace(stored, notes=len(reader.notes()))
-    return compute_manifest(reader)
+    try:
+        stored = msgspec.json.decode(reader.meta().get(MANIFEST, ""), type=Manifest)
+    except msgspec.MsgspecError:  # it has none, or that of a later version
+        return compute_manifest(reader)
+    return replace(stored, notes=len(reader.notes()))
 
 
 def compute_manifest(reader: JournalReader) -> Manifest:
@@ -131,21 +127,9 @@ def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
     return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES, CLOCK_DIFFERS}}
 
 
-def decode_manifest(stored: str) -> Manifest | None:
-    """Decode a manifest; return None if it is invalid or in the format of a later version.
-
-    Args:
-        stored: The text under the key `MANIFEST` in `JournalReader.meta`.
-    """
-    try:
-        return _decode(stored)
-    except msgspec.MsgspecError:
-        return None
-
-
 def encode_manifest(manifest: Manifest) -> str:
-    """Return the text to store under the key `MANIFEST` in the table `meta`. `decode_manifest` reads that text."""
-    return _encode(manifest).decode()
+    """Return the text to store under the key `MANIFEST` in the table `meta`."""
+    return msgspec.json.encode(manifest).decode()
 
 
 class GapCoverage:

@@ -3,7 +3,7 @@
 import sqlite3
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass, field
 from typing import Final, assert_never
 
 import msgspec
@@ -25,6 +25,8 @@ from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
 from helios_desktop.core.model.timestamps import EpochNs
 
+PUT_CHECKPOINT: Final = "INSERT OR IGNORE INTO checkpoint VALUES (?, ?, ?, ?, ?, ?, ?)"
+PUT_GAP: Final = "INSERT INTO gap (since_ns, until_ns, reason, lost) VALUES (?, ?, ?, ?)"
 NOT_FETCHED: Final = "not fetched from the recorder yet"
 """The reason of a gap that the recording of a gateway will fill."""
 
@@ -105,21 +107,13 @@ class Writer:
         self._connection = connection
         self._run = 0
         self._run_first_seq = 0
-        self._last_seq = 0
-        self._last_event = 0
+        self.last_seq = 0
+        """The number of the last observation."""
+        self.last_event = 0
+        """The highest event number used so far, even if deleted; 0 for none. New events need higher numbers."""
         self._chunk: ChunkBuilder | None = None
         """The last chunk, while it takes more observations."""
         self._load()
-
-    @property
-    def last_seq(self) -> int:
-        """The number of the last observation."""
-        return self._last_seq
-
-    @property
-    def last_event(self) -> int:
-        """The highest event number used so far, even if deleted; 0 for none. New events need higher numbers."""
-        return self._last_event
 
     def begin_run(
         self,
@@ -142,15 +136,11 @@ class Writer:
             unended: If the previous run was killed, the reason of the gap after its last observation, such as "the
                 program ended before everything was written"; "" for no gap.
         """
-        first_seq = self._last_seq + 1 if first_seq is None else first_seq
+        first_seq = self.last_seq + 1 if first_seq is None else first_seq
         with self._connection:
             if unended:
                 self._write_gap_after_unended(started_ns, unended)
-            cursor = self._connection.execute(
-                "INSERT INTO run (started_ns, first_seq, first_event, program, fold) VALUES (?, ?, ?, ?, ?)",
-                (started_ns, first_seq, first_event, program, fold),
-            )
-        self._run = cursor.lastrowid or 0
+            self._insert_run(started_ns, first_seq, first_event, program, fold)
         self._load()
 
     def resume_run(self, started_ns: EpochNs, last_seq: int) -> bool:
@@ -164,7 +154,7 @@ class Writer:
             False if the file has no run, has a later run, or ends with another observation.
         """
         row = self._connection.execute("SELECT id, started_ns FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()
-        if row is None or row[1] > started_ns or self._last_seq != last_seq:
+        if row is None or row[1] > started_ns or self.last_seq != last_seq:
             return False
         self._run = row[0]
         return True
@@ -235,8 +225,8 @@ class Writer:
         self._run_first_seq, first_event = execute(
             "SELECT coalesce(max(first_seq), 1), coalesce(max(first_event), 1) FROM run"
         ).fetchone()
-        self._last_seq = max(last_seq, seq, self._run_first_seq - 1)
-        self._last_event = max(end_event, next_event, first_event) - 1
+        self.last_seq = max(last_seq, seq, self._run_first_seq - 1)
+        self.last_event = max(end_event, next_event, first_event) - 1
         self._chunk = None
 
     # Observations and their events
@@ -246,12 +236,12 @@ class Writer:
         completed: list[tuple[int, int | None, Event]] = []
         chunks: list[ChunkBuilder] = []
         for observation in recorded:
-            seq = self._last_seq = self._last_seq + 1
+            seq = self.last_seq = self.last_seq + 1
             numbers: list[int] = []
             periodic = None
             for number, event in zip(observation.numbers, observation.events, strict=True):
                 is_own = event.observation is observation.observation
-                if number <= self._last_event:
+                if number <= self.last_event:
                     completed.append((number, seq if is_own else None, event))
                     continue
                 if periodic is None and is_own and is_periodic(event):
@@ -259,8 +249,8 @@ class Writer:
                 else:
                     rows.append(event_columns(number, seq, event))
                 numbers.append(number)
-                self._last_event = number
-            chunk = self._chunk_for(seq, numbers[0] if numbers else self._last_event + 1)
+                self.last_event = number
+            chunk = self._chunk_for(seq, numbers[0] if numbers else self.last_event + 1)
             chunk.add(line_of(observation.observation, len(numbers), periodic))
             if chunk not in chunks[-1:]:
                 chunks.append(chunk)
@@ -302,19 +292,9 @@ class Writer:
 
     def _write_checkpoint(self, checkpoint: Checkpoint) -> None:
         # If nothing was recorded since the last checkpoint, keep that one with its samples.
-        self._connection.execute(
-            "INSERT OR IGNORE INTO checkpoint (seq, at_ns, run, next_event, fold, state, samples) "
-            "VALUES (?, ?, ?, ?, ?, ?, ?)",
-            (
-                self._last_seq,
-                checkpoint.at_ns,
-                self._run,
-                checkpoint.next_event,
-                checkpoint.fold,
-                checkpoint.state,
-                compress(checkpoint.samples),
-            ),
-        )
+        position = self.last_seq, checkpoint.at_ns, self._run, checkpoint.next_event
+        contents = checkpoint.fold, checkpoint.state, compress(checkpoint.samples)
+        self._connection.execute(PUT_CHECKPOINT, (*position, *contents))
         self._chunk = None
 
     def _write_new_run(self, new: NewRun) -> None:
@@ -324,17 +304,17 @@ class Writer:
         self._write_meta(new.about)
         self._chunk = None
         # Leave out one number, for the checkpoint at which the run begins.
-        self._last_seq += 1
+        self.last_seq += 1
         if new.history_since_ns is not None:
             self._leave_gap(new.history_since_ns, new.started_ns)
-            self._last_seq = max(self._last_seq, new.started_ns // 1_000)  # leaves room for what is fetched later
-        self._run_first_seq = self._last_seq + 1
-        self._last_event = new.first_event - 1
-        cursor = execute(
-            "INSERT INTO run (started_ns, first_seq, first_event, program, fold) VALUES (?, ?, ?, ?, ?)",
-            (new.started_ns, self._run_first_seq, new.first_event, program, fold),
-        )
-        self._run = cursor.lastrowid or 0
+            self.last_seq = max(self.last_seq, new.started_ns // 1_000)  # leaves room for what is fetched later
+        self._run_first_seq = self.last_seq + 1
+        self.last_event = new.first_event - 1
+        self._insert_run(new.started_ns, self._run_first_seq, new.first_event, program, fold)
+
+    def _insert_run(self, started_ns: int, first_seq: int, first_event: int, program: str, fold: int) -> None:
+        insert = "INSERT INTO run (started_ns, first_seq, first_event, program, fold) VALUES (?, ?, ?, ?, ?)"
+        self._run = self._connection.execute(insert, (started_ns, first_seq, first_event, program, fold)).lastrowid or 0
 
     def _leave_gap(self, since_ns: int, until_ns: int) -> None:
         """Leave a gap after the last data from the cluster. It will be filled."""
@@ -343,7 +323,7 @@ class Writer:
             if self._has_answers(run[1]):
                 break
             # This program only tried to connect.
-            delete_chunks(self._connection, run[1], self._last_seq)
+            delete_chunks(self._connection, run[1], self.last_seq)
             execute("DELETE FROM checkpoint WHERE run = ?", run[:1])
             execute("DELETE FROM run WHERE id = ?", run[:1])
         last = execute("SELECT last_ns FROM chunk ORDER BY first_seq DESC LIMIT 1").fetchone() or (0,)
@@ -364,10 +344,7 @@ class Writer:
 
     def _write_gap(self, gap: RecordingGap) -> None:
         self._chunk = None
-        self._connection.execute(
-            "INSERT INTO gap (since_ns, until_ns, reason, lost) VALUES (?, ?, ?, ?)",
-            (gap.since_ns, gap.until_ns, gap.reason, gap.lost),
-        )
+        self._connection.execute(PUT_GAP, astuple(gap))
 
     def _write_gap_after_unended(self, until_ns: int, reason: str) -> None:
         row = self._connection.execute(

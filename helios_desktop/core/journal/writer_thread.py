@@ -77,6 +77,10 @@ class WriteQueue:
     Args:
         max_bytes: The memory limit for unwritten items. Further observations are counted and dropped, and a
             `RecordingGap` precedes the next observation that fits.
+
+    Attributes:
+        written: How many observations were written.
+        put_bytes: A running total of the estimated bytes that were queued, including those written since.
     """
 
     def __init__(self, max_bytes: int = MAX_BYTES) -> None:
@@ -89,9 +93,9 @@ class WriteQueue:
         self._max_bytes = max_bytes
         self._batches: deque[_Batch] = deque()
         # Only one thread writes each of these, so no lock is needed.
-        self._put_bytes = self._put_count = 0
+        self.put_bytes = self._put_count = 0
         self._popped_bytes = self._popped_count = 0
-        self._written_bytes = self._written_count = 0
+        self._written_bytes = self.written = 0
         self._dropping_since_ns: int | None = None
         self._dropping_until_ns = 0
         self._dropping_reason = ""
@@ -101,21 +105,7 @@ class WriteQueue:
     @property
     def waiting(self) -> int:
         """How many observations are not written yet."""
-        return self._put_count - self._written_count
-
-    @property
-    def written(self) -> int:
-        """How many observations were written."""
-        return self._written_count
-
-    @property
-    def put_bytes(self) -> int:
-        """A running total of the estimated bytes that `put` and `put_checkpoint` have queued.
-
-        This is not the current size of the queue: written items still count. Dropped observations never count.
-        Subtract two readings to get the amount that was queued between them.
-        """
-        return self._put_bytes
+        return self._put_count - self.written
 
     @property
     def is_dropping(self) -> bool:
@@ -125,26 +115,25 @@ class WriteQueue:
     def put(self, recorded: Sequence[RecordedObservation]) -> None:
         """Queue one or more observations, oldest first. Any that exceed the memory limit are dropped and counted."""
         size = sum(map(_queued_bytes, recorded))
-        if self._put_bytes - self._written_bytes + size > self._max_bytes:
+        if self.put_bytes - self._written_bytes + size > self._max_bytes:
             if len(recorded) > 1:
                 for observation in recorded:
                     self.put((observation,))
             else:
                 self._drop(recorded[0].observation)
             return
-        if self._dropping_since_ns is not None:
-            self._put_gap(recorded[0].observation.received_ns)
-        self._put_bytes += size
+        self._end_gap(recorded[0].observation.received_ns)
+        self.put_bytes += size
         self._put_count += len(recorded)
         self._batches.append(_Batch(recorded, len(recorded), size))
         # A tick without events says only that time goes by, so it can wait for the next message, or for `IDLE_S`.
         if len(recorded) > 1 or recorded[0].events or recorded[0].observation.kind is not Kind.TICK:
-            self._announce()
+            self.wake()
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
         """Queue a checkpoint. It counts towards the queue's `max_bytes`, but is never dropped."""
         size = len(checkpoint.state) + len(checkpoint.samples)
-        self._put_bytes += size
+        self.put_bytes += size
         self._batches.append(_Batch((checkpoint,), size=size))
 
     def put_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
@@ -155,12 +144,11 @@ class WriteQueue:
     def put_edit(self, item: PutNote | RemoveNote | Describe) -> None:
         """Queue a change of a note or of the table `meta`. It does not count towards the queue's `max_bytes`."""
         self._batches.append(_Batch((item,)))
-        self._announce()
+        self.wake()
 
     def close_gap(self) -> None:
         """If observations are being dropped, queue their `RecordingGap` now, without waiting for one that fits."""
-        if self._dropping_since_ns is not None:
-            self._put_gap(self._dropping_until_ns)
+        self._end_gap(self._dropping_until_ns)
 
     def wait(self, timeout_s: float) -> bool:
         """Wait until there is something to write. Return False on timeout."""
@@ -168,7 +156,9 @@ class WriteQueue:
 
     def wake(self) -> None:
         """Make `wait` return immediately."""
-        self._announce()
+        if not self._has_items.is_set():
+            self.waiting_since = time.monotonic()
+            self._has_items.set()
 
     def pop(self, min_items: int) -> list[Item]:
         """Remove and return the oldest batches: at least `min_items` items, or all if there are fewer.
@@ -188,15 +178,10 @@ class WriteQueue:
 
     def mark_written(self) -> None:
         """Release the queue's room for all items that `pop` has returned. Call it once they are on the disk."""
-        self._written_count, self._written_bytes = self._popped_count, self._popped_bytes
+        self.written, self._written_bytes = self._popped_count, self._popped_bytes
 
     def __bool__(self) -> bool:
         return bool(self._batches)
-
-    def _announce(self) -> None:
-        if not self._has_items.is_set():
-            self.waiting_since = time.monotonic()
-            self._has_items.set()
 
     def _drop(self, observation: Observation) -> None:
         if self._dropping_since_ns is None:
@@ -206,7 +191,7 @@ class WriteQueue:
         self._dropped_in_gap += 1
         self.lost += 1
 
-    def _put_gap(self, until_ns: int) -> None:
+    def _end_gap(self, until_ns: int) -> None:
         since_ns, self._dropping_since_ns = self._dropping_since_ns, None
         if since_ns is not None:
             gap = RecordingGap(since_ns, until_ns, self._dropping_reason, self._dropped_in_gap)

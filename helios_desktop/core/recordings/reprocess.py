@@ -13,12 +13,11 @@ from helios_desktop.core.cluster.history.series import SeriesStore, Versions, ne
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
-from helios_desktop.core.journal.copying import TimeSlice, gaps_within, notes_within, split_at_holes
+from helios_desktop.core.journal.copying import TimeSlice, split_at_holes
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
-from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
-from helios_desktop.core.model.event_filter import Within
+from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint
@@ -134,7 +133,8 @@ class RunWriter:
 
     def add_checkpoint(self) -> None:
         """Add a checkpoint with the current state."""
-        self._waiting.append(self._checkpoint())
+        self._waiting.append(checkpoint_of(self._projection, self._stored_versions))
+        self._stored_versions = versions(self._projection.series)
 
     def add(self, observations: Iterable[Observation]) -> None:
         """Apply observations to the projection in order, and write them in batches. `finish` writes the last batch.
@@ -147,24 +147,19 @@ class RunWriter:
             self._waiting.append(self._projection.apply(observation))
             self._count += 1
             if self._count % self._states_every == 0:
-                self._waiting.append(self._checkpoint())
+                self.add_checkpoint()
             if len(self._waiting) >= _BATCH:
                 self._write()
 
     def finish(self) -> None:
         """Write everything that waits, and a last checkpoint."""
-        self._waiting.append(self._checkpoint())
+        self.add_checkpoint()
         self._write()
 
     def _write(self) -> None:
         waiting, self._waiting = self._waiting, []
         self._writer.write(waiting)
         self._on_progress(len(waiting))
-
-    def _checkpoint(self) -> Checkpoint:
-        checkpoint = checkpoint_of(self._projection, self._stored_versions)
-        self._stored_versions = versions(self._projection.series)
-        return checkpoint
 
 
 def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:
@@ -179,8 +174,8 @@ def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSl
     for time_slice in slices:
         for part in split_at_holes(reader, time_slice):
             _write(writer, reader, part, on_progress)
-    writer.write(gaps_within(reader, Within()))
-    writer.write([PutNote(note) for note in notes_within(reader, Within())])
+    writer.write(reader.gaps())
+    writer.write([PutNote(note) for note in reader.notes()])
 
 
 def _write(writer: Writer, reader: JournalReader, part: TimeSlice, on_progress: OnProgress) -> None:
