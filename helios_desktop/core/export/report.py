@@ -255,11 +255,6 @@ def _sign(row: Row) -> str:
     return {RowKind.ELECTIONS: "leader", RowKind.OTHER: "gap"}.get(row.kind, "back")
 
 
-def _counted(count: int, noun: str) -> str:
-    """Return the same as `plural`, with separators in a large number."""
-    return f"{count_text(count)} {noun}{'' if count == 1 else 's'}"
-
-
 def _with_quotes(event: Event) -> Event:
     """Return the event with each of its messages once in `evidence`, and no other text."""
     quotes = dict.fromkeys(map(_shortened, event.evidence or (event.observation,)))
@@ -332,8 +327,8 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], se
     gaps = len(missing) + sum(
         gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
     )
-    gaps_text = _counted(gaps, "gap") if gaps else "no gaps"
-    return f"Source: {plural(len(servers), server)}, {_counted(messages, 'message')}, {gaps_text}"
+    gaps_text = count_text(gaps, "gap") if gaps else "no gaps"
+    return f"Source: {plural(len(servers), server)}, {count_text(messages, 'message')}, {gaps_text}"
 
 
 def _origin_text(source: Path, manifest: Manifest, clock: TimeFormatter) -> str:

@@ -37,22 +37,6 @@ Only for the types that the timeline looks up in that index.
 _PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster", "promoted": "to a voter"}
 
 
-def change_text(event: Event, subject: str) -> tuple[str, str]:
-    """Describe an event in two parts, such as `node1 became leader,` and `term 5`.
-
-    Args:
-        event: The event.
-        subject: The name by which the text calls the node or server, usually `subject_of(event)`.
-
-    Returns:
-        The main part, and the less important rest or "". No full stop is added.
-    """
-    what, more = _words(event, subject)
-    if event.follows_gap:
-        more = f"{more} {BY_THEN}"
-    return one_line(what), one_line(more)
-
-
 def was_leader_already(event: Event) -> bool:
     """Return whether this event names the first leader, whose election was not seen."""
     return isinstance(event.body, LeaderChange) and event.body.old_leader is None and event.after_ns is None
@@ -124,7 +108,7 @@ def subject_of(event: Event) -> str:
 
 
 def types_worded_with(phrase: Sequence[str]) -> list[str]:
-    """Return the event types that a search can match by a word that `change_text` adds to the event's summary.
+    """Return the event types that a search can match by a word that `change_sentence` adds to the event's summary.
 
     Args:
         phrase: Search tokens in lower case. A type is returned if any token begins one of its added words.
@@ -142,6 +126,7 @@ def change_sentence(event: Event) -> tuple[str, str]:
     The subject is `subject_of(event)`. If the detail is "", the main text ends with a full stop.
     """
     subject = subject_of(event)
-    what, more = change_text(event, subject)
+    what, more = _words(event, subject)
+    what, more = one_line(what), one_line(f"{more} {BY_THEN}" if event.follows_gap else more)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""
     return (what, more) if more else (as_sentence(what, subject, peer), "")

@@ -295,20 +295,19 @@ def log_time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0) -> str:
     return f"{text.rpartition(' ')[0]}{moment(at_ns, zone):%z}"
 
 
-def row_time_text(at_ns: EpochNs, now_ns: EpochNs, style: Zone, *, digits: int = 0) -> str:
+def row_time_text(at_ns: EpochNs, now_ns: EpochNs, style: Zone) -> str:
     """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age.
 
     Args:
         at_ns: The time.
         now_ns: The time that defines today, and from which an age is counted.
         style: The time zone (None for local time), or `TimeStyle.RELATIVE` for an age.
-        digits: The number of digits after the second, for a time of today.
     """
     if style is TimeStyle.RELATIVE:
         return age_text(now_ns - at_ns)
     if moment(at_ns, style).date() != moment(now_ns, style).date():
         return minute_text(at_ns, style, with_day=True)
-    return time_text(at_ns, style, digits=digits)
+    return time_text(at_ns, style)
 
 
 def interval_text(after_ns: EpochNs, until_ns: EpochNs, zone: Zone) -> str:

@@ -16,7 +16,7 @@ import asyncio
 import dataclasses
 import logging
 import random
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -154,8 +154,7 @@ class Monitor:
         self._fetching: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
         """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
-        # A tuple that is replaced, because a listener may be removed while all are called.
-        self._listeners: tuple[Listener, ...] = ()
+        self._listeners: list[Listener] = []
         self._jump_listeners: list[Callable[[], None]] = []
         self._topic_listeners: list[Callable[[], None]] = []
         self._continued: set[str] = set()
@@ -208,7 +207,8 @@ class Monitor:
         The event loop runs between batches. Listeners are not called, so the past raises no alert. `run` does this
         itself; call it earlier only to have the state before connecting.
         """
-        for observations in () if self.config.past is None else _slices(self.config.past.observations):
+        past = () if self.config.past is None else self.config.past.observations
+        while observations := list(islice(past, _PAST_SLICE)):
             applied = self._fold(observations)
             if self._journal is not None:
                 self._journal.record(applied)
@@ -260,14 +260,8 @@ class Monitor:
 
     def listen(self, listener: Listener) -> Callable[[], None]:
         """Call `listener` with each applied observation and its events. Return a function that removes the listener."""
-        self._listeners = (*self._listeners, listener)
-
-        def stop() -> None:
-            remaining = list(self._listeners)
-            remaining.remove(listener)
-            self._listeners = tuple(remaining)
-
-        return stop
+        self._listeners.append(listener)
+        return lambda: self._listeners.remove(listener)
 
     def listen_to_jumps(self, listener: Callable[[], None]) -> Callable[[], None]:
         """Call `listener` when `log` and `series` were replaced, or the journal has older events than before.
@@ -411,7 +405,7 @@ class Monitor:
         try:
             if self._journal is not None and not self.feed.is_cut_off:
                 self._journal.record(applied)
-            for listener in self._listeners:
+            for listener in tuple(self._listeners):  # a listener may be removed meanwhile
                 for recorded in applied:
                     listener(recorded.observation, recorded.events)
         except Exception as error:  # noqa: BLE001 - `run` raises it
@@ -533,11 +527,6 @@ class Monitor:
 
 def _connects_to_members(config: ClusterConfig) -> bool:
     return any(isinstance(LIVE_SOURCES[address.source], MemberSource) for address in config.addresses)
-
-
-def _slices(observations: Iterator[Observation]) -> Iterator[list[Observation]]:
-    while part := list(islice(observations, _PAST_SLICE)):
-        yield part
 
 
 def _until_tick_s(now_ns: int) -> float:

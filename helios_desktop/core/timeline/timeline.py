@@ -106,24 +106,23 @@ class Timeline:
 
     # --- Following ----------------------------------------------------------------------------------------------------
 
-    def update(self, live: LiveUpdate | None = None, notes: Sequence[Note] | None = None) -> None:
+    def update(self, live: LiveUpdate | None = None) -> None:
         """Add what is new in the file and in a live cluster.
 
         If reading the file fails, `live` has still been applied, and the next call reads the rest.
 
         Args:
             live: The next update of a `LiveFeed`; None if there is no new update, or the file has everything.
-            notes: All notes and bookmarks; None to read them from the file.
         """
         if live is not None:
             self._take(live)
-        live, reader = self._live, self._reader
+        live, reader, notes = self._live, self._reader, []
         if reader is not None:
             with reader.snapshot():
                 self._read(reader)
-                notes = reader.notes() if notes is None else notes
+                notes = reader.notes()
         rows = self._context.rows(None, 0) if live is None else self._context.rows(live.state, live.now_ns)
-        self._others = [*rows, *map(note_row, notes or ())]
+        self._others = [*rows, *map(note_row, notes)]
 
     def _take(self, live: LiveUpdate) -> None:
         if live.is_new_log and self._live is not None:

@@ -7,7 +7,7 @@ import pytest
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
-from helios_desktop.core.model.change_text import change_text
+from helios_desktop.core.model.change_text import change_sentence
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.polling import messages_to_poll
 from tests.support.fold_driver import NS, FoldDriver, types
@@ -162,7 +162,7 @@ def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -
     guide.run(10)
     changes = [event for event in guide.events if event.type.endswith("_change")]
     assert set(types(changes)) == {"state_change", "term_change", "leader_change"}
-    assert all(change_text(event, event.node)[1].endswith("(by this time)") for event in changes)
+    assert all(change_sentence(event)[1].endswith("(by this time)") for event in changes)
     assert guide.state.health.leader_since_ns is None
 
 

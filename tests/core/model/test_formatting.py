@@ -137,7 +137,7 @@ def test_times_have_one_format() -> None:
     assert date_time_text(AT_NS, ZoneInfo("Asia/Kolkata"), with_zone=True) == "2024-01-15 16:00:00 UTC+05:30"
     assert log_time_text(AT_NS, ZoneInfo("Europe/Berlin"), digits=3) == "2024-01-15 11:30:00.123+0100"
     assert interval_text(AT_NS, AT_NS + NS, UTC) == "between 10:30:00.123 and 10:30:01.123 UTC"
-    assert row_time_text(AT_NS, AT_NS, TimeStyle.UTC, digits=1) == "10:30:00.1"
+    assert row_time_text(AT_NS, AT_NS, TimeStyle.UTC) == "10:30:00"
     assert row_time_text(AT_NS, AT_NS + 86_400 * NS, TimeStyle.UTC) == "15 Jan 10:30"
     assert row_time_text(AT_NS, AT_NS + 5 * NS, TimeStyle.RELATIVE) == "5\xa0s"
     assert re.search(r" UTC[+-]\d\d:\d\d$", date_time_text(AT_NS, TimeStyle.LOCAL, with_zone=True))

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.events import event_columns as stored_row
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
@@ -205,7 +206,8 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
     record(tmp_path / "a", first.observations, calm(second, 10).observations)
     with JournalReader(tmp_path / "a") as reader:
         timeline = read_timeline(reader)
-        timeline.update(notes=[new_note("switch\nreplaced", 0, first.now_ns + NS)])
+        add_note(tmp_path / "a", new_note("switch\nreplaced", 0, first.now_ns + NS))
+        timeline.update()
         assert row_texts(timeline)[1:] == [
             "No data. Nothing was recorded: the cluster was not being monitored. 1 min",
             "switch replaced",

@@ -4,7 +4,7 @@ Such a source reports each change at its true time, and has itself proved losses
 here from reports that are late or missing.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Final
 
 from msgspec.structs import replace
@@ -104,7 +104,8 @@ def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
     time has no end time, even if the log already contains the end.
     """
     known, now_ns = evidence.state.outages, evidence.now_ns
-    present = {outage_key(outage): outage for outage in _present_outages(evidence)}
+    outages = (condition.outage for of_cause in evidence.conditions.values() for condition in of_cause)
+    present = {outage_key(outage): outage for outage in outages if outage is not None}
     if not present and all(outage.ended_ns is not None for outage in known[-_MAX_OVERLAPPING:]):
         return known
     updated = {outage_key(outage): outage for outage in known[-_MAX_OVERLAPPING:]}
@@ -113,11 +114,6 @@ def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
         lasted_ns = now_ns if outage.ended_ns is None else min(outage.lasted_ns, now_ns)
         updated[key] = outage if is_over else replace(outage, lasted_ns=lasted_ns, ended_ns=None)
     return (*known[:-_MAX_OVERLAPPING], *updated.values())[-MAX_SPANS:]
-
-
-def _present_outages(evidence: Evidence) -> Iterator[Outage]:
-    for conditions in evidence.conditions.values():
-        yield from (condition.outage for condition in conditions if condition.outage is not None)
 
 
 def outage_key(outage: Outage) -> tuple[object, ...]:

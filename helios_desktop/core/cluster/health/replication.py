@@ -42,37 +42,18 @@ class Link(Struct, frozen=True, gc=False):
         target: The member's id.
         health: How well entries are replicated.
         reason: Why the link is not healthy, as a phrase; "" if it is.
-        lag: How many committed entries the target is missing.
-        lag_ns: When `lag` was reported.
-        latency: The round trips from the leader to the target.
-        latency_ns: When `latency` was reported.
+        latency_ms: The median round trip from the leader to the target; the mean if the median is unknown.
         index: The leader's match index for the target, or else the target's own commit index.
-        index_ns: When `index` was reported.
-        reachability_ns: When the target's reachability was reported.
+        reported_ns: The time of the latest report about the link.
     """
 
     source: str
     target: str
     health: LinkHealth
-    reason: str = ""
-    lag: int | None = None
-    lag_ns: int | None = None
-    latency: Stats | None = None
-    latency_ns: int | None = None
-    index: int | None = None
-    index_ns: EpochNs | None = None
-    reachability_ns: EpochNs | None = None
-
-    @property
-    def latency_ms(self) -> float | None:
-        """The median round trip; the mean if the median is unknown."""
-        return _typical_ms(self.latency)
-
-    @property
-    def reported_ns(self) -> EpochNs | None:
-        """The time of the latest report about the link; None if there is no report."""
-        times_ns = (self.lag_ns, self.latency_ns, self.index_ns, self.reachability_ns)
-        return max((at_ns for at_ns in times_ns if at_ns is not None), default=None)
+    reason: str
+    latency_ms: float | None
+    index: int | None
+    reported_ns: EpochNs | None
 
 
 def find_links(state: ClusterState) -> tuple[Link, ...]:
@@ -91,21 +72,9 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
         if status is not None and target in status.value.match_indices:
             index, index_ns = status.value.match_indices[target], status.at_ns
         health, reason = _link_health(member, node)
-        links.append(
-            Link(
-                leader,
-                target,
-                health,
-                reason,
-                lag=node.lag,
-                lag_ns=node.lag_ns,
-                latency=node.latency,
-                latency_ns=node.latency_ns,
-                index=index,
-                index_ns=index_ns,
-                reachability_ns=None if member.reason is None else member.reason.at_ns,
-            )
-        )
+        times_ns = node.lag_ns, node.latency_ns, index_ns, None if member.reason is None else member.reason.at_ns
+        reported_ns = max((at_ns for at_ns in times_ns if at_ns is not None), default=None)
+        links.append(Link(leader, target, health, reason, _typical_ms(node.latency), index, reported_ns))
     return tuple(links)
 
 

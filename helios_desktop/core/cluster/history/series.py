@@ -803,12 +803,9 @@ def longest_samples(samples: bytes, others: bytes) -> bytes:
     Raises:
         SamplesError: The bytes cannot be decoded.
     """
-    try:
-        longest = dict(_decode(samples))
-        for key, tail in _decode(others):
-            longest[key] = max(longest.get(key, tail), tail, key=lambda tail: len(tail.times))
-    except (msgspec.MsgspecError, ValueError) as error:
-        raise SamplesError(str(error)) from None
+    longest = dict(decode_samples(samples))
+    for key, tail in decode_samples(others):
+        longest[key] = max(longest.get(key, tail), tail, key=lambda tail: len(tail.times))
     return _encode(sorted(longest.items(), key=lambda item: item[0]))
 
 

@@ -3,7 +3,7 @@
 An inferred event names the observations that it follows from. It happened between the last two of them.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from msgspec import MsgspecError
@@ -31,28 +31,11 @@ def inferred(event_type: str, node: str, body: Fact, observation: Observation, b
         observation: Shows the new state, and gives the event its time and its observer.
         before: The last observation that showed the old state; None leaves `Event.after_ns` unknown.
     """
-    evidence = (observation,) if before is None else (before, observation)
-    return inferred_from(event_type, node, body, observation, evidence)
-
-
-def inferred_from(
-    event_type: str, node: str, body: Fact, observation: Observation, evidence: Iterable[Observation]
-) -> Event:
-    """Create an event that follows from several observations.
-
-    Args:
-        event_type: The `Event.type`, such as "leader_change".
-        node: The member that the event is about; "" for none.
-        body: What happened.
-        observation: Gives the event its time and its observer.
-        evidence: The observations in any order; if empty, `observation` is used. The second latest gives
-            `Event.after_ns`.
-    """
-    distinct = {id(observation): observation for observation in evidence}
-    in_order = tuple(sorted(distinct.values(), key=_received_ns)) or (observation,)
-    after_ns = in_order[-2].received_ns if len(in_order) > 1 else None
+    evidence = [observation] if before is None or before is observation else [before, observation]
+    evidence.sort(key=_received_ns)
+    after_ns = evidence[0].received_ns if len(evidence) > 1 else None
     at_ns, observer = observation.received_ns, observation.observer
-    return Event(event_type, at_ns, "", observer, node, body, observation, in_order, after_ns)
+    return Event(event_type, at_ns, "", observer, node, body, observation, tuple(evidence), after_ns)
 
 
 def _received_ns(observation: Observation) -> int:

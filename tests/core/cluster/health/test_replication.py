@@ -29,7 +29,7 @@ def test_leader_has_a_link_to_each_member() -> None:
         ("node1", "node3"): (LinkHealth.HEALTHY, ""),
     }
     first, _second = find_links(viewed(driver))
-    assert (first.lag, first.latency_ms, first.index) == (0, 0.8, 100)
+    assert (first.latency_ms, first.index) == (0.8, 100)
 
 
 def test_lagging_or_slow_link_has_a_reason() -> None:
