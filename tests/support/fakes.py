@@ -26,7 +26,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
@@ -221,6 +221,12 @@ def open_cluster(source: ClusterSource, demo: DemoAccess | None = None) -> OpenC
     opened = OpenCluster(source.config, demo)
     opened.monitor = cast("Monitor", source)
     return opened
+
+
+def add_to_fleet(fleet: Fleet, opened: OpenCluster) -> None:
+    """List an open cluster without the task that would run its monitor."""
+    fleet._opened[opened] = None
+    fleet._notify()
 
 
 def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | None = None) -> None:

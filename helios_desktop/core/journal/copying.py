@@ -360,6 +360,7 @@ def _copy_checkpoints(reader: JournalReader, connection: sqlite3.Connection, par
     select = "SELECT seq FROM checkpoint WHERE seq BETWEEN ? AND ? AND run = ? ORDER BY seq"
     numbers = reader.select(select, time_slice.first_seq, time_slice.last_seq, time_slice.run.id)
     made = (dataclasses.astuple(dataclasses.replace(state, samples=compress(state.samples))) for state in part.states)
-    stored = (reader.select("SELECT * FROM checkpoint WHERE seq = ?", seq) for (seq,) in numbers)
+    select = "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint WHERE seq = ?"
+    stored = (reader.select(select, seq) for (seq,) in numbers)
     for seq, at_ns, _run, next_event, *contents in chain(made, chain.from_iterable(stored)):
         connection.execute(PUT_CHECKPOINT, (seq + part.seq_shift, at_ns, run, next_event + part.event_shift, *contents))

@@ -150,11 +150,6 @@ class Fleet:
         await opened.is_ready.wait()
         return opened
 
-    def add(self, opened: OpenCluster) -> None:
-        """Add a cluster to `opened`, and call the listeners. The caller runs and stops the cluster's monitor."""
-        self._opened[opened] = None
-        self._notify()
-
     async def close(self, opened: OpenCluster) -> None:
         """Stop watching a cluster. It is removed immediately; the method returns when its recording is written."""
         if opened not in self._opened:

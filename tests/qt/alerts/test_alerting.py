@@ -22,7 +22,7 @@ from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
 from tests.qt.alerts.faults import lose_leader, recover, wait
-from tests.support.fakes import FakeCluster, open_cluster
+from tests.support.fakes import FakeCluster, add_to_fleet, open_cluster
 from tests.support.waiting import until
 
 
@@ -51,7 +51,7 @@ class AlertsDriver:
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Open one that somebody else watches."""
         opened = open_cluster(fake.monitor)
-        self.fleet.add(opened)
+        add_to_fleet(self.fleet, opened)
         return opened
 
     @property
@@ -106,7 +106,7 @@ def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(driver: AlertsDri
     wait(5, live)
     reopened = FakeCluster(start_s=live.now_s + 1)
     opened.monitor = reopened.monitor
-    driver.fleet.add(opened)
+    add_to_fleet(driver.fleet, opened)
     wait(3, reopened)
     assert driver.kinds == [("incident", False)]
     reopened.go_live()

@@ -19,7 +19,7 @@ from helios_desktop.qt.style.theme import DARK
 from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.qt.user import choose_action
 from tests.qt.window.steps import arrived
-from tests.support.fakes import NS, FakeCluster, open_cluster
+from tests.support.fakes import NS, FakeCluster, add_to_fleet, open_cluster
 from tests.support.recordings import journal, written
 from tests.support.waiting import until
 
@@ -36,7 +36,7 @@ class WindowDriver(NamedTuple):
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Open a cluster that somebody else watches."""
         opened = open_cluster(fake.monitor)
-        self.program.fleet.add(opened)
+        add_to_fleet(self.program.fleet, opened)
         return opened
 
 

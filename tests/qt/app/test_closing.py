@@ -13,7 +13,7 @@ from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import arrived
-from tests.support.fakes import FakeCluster, open_cluster
+from tests.support.fakes import FakeCluster, add_to_fleet, open_cluster
 from tests.support.fold_driver import STOPPED
 from tests.support.recordings import go_on, written
 from tests.support.waiting import until
@@ -27,7 +27,7 @@ LIVE = ("Demo [DEMO] · Helios", "Pause")
 async def window(recorded: FakeCluster, host: WindowHost, program: Program) -> AsyncIterator[MainWindow]:
     """Give a window that shows the first of two open clusters, which has had an election."""
     for fake in (recorded, FakeCluster(name="Other", environment="")):
-        program.fleet.add(open_cluster(fake.monitor))
+        add_to_fleet(program.fleet, open_cluster(fake.monitor))
     yield host.window
     assert not host.window.is_closed
 
