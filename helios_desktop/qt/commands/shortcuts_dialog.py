@@ -4,11 +4,12 @@ from collections.abc import Iterable
 from typing import Final
 
 from PySide6.QtCore import Qt
-from PySide6.QtWidgets import QGridLayout, QPushButton, QWidget
+from PySide6.QtWidgets import QGridLayout, QWidget
 
 from helios_desktop.qt.commands.actions import plain_title
 from helios_desktop.qt.commands.commands import MENUS, Commands, shown_keys
 from helios_desktop.qt.style.style_sheet import GAP
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
 
@@ -32,9 +33,7 @@ class ShortcutsDialog(ModalDialog):
             menus.addLayout(group, row, column, Qt.AlignmentFlag.AlignTop)
             menus.setColumnStretch(column, 1)
         self.body.addLayout(menus)
-        done = QPushButton("Done")
-        done.clicked.connect(self.accept)
-        self.add_buttons(done)
+        self.add_buttons(make_button("Done", self.accept))
 
 
 def _shortcuts_of(menu: str, commands: Commands) -> list[tuple[str, str]]:

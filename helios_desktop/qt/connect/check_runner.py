@@ -7,7 +7,7 @@ from typing import Final
 
 from PySide6.QtCore import Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF
-from PySide6.QtWidgets import QFrame, QPushButton, QSizePolicy, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QBoxLayout, QFrame, QSizePolicy, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import plain_numbers
@@ -23,9 +23,8 @@ from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE
 from helios_desktop.qt.style.theme import Theme, theme_of, ui_font
 from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.buttons import ToolButton, make_button
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.dialogs import stacked
 from helios_desktop.qt.widgets.labels import (
     Symbol,
     Text,
@@ -74,11 +73,11 @@ class ConnectionTest(QWidget):
         self._task: asyncio.Task[None] | None = None
         self.check: ClusterCheck | None = None
         self.summary = CheckSummary("")
-        self.button, self.copy = QPushButton(), QPushButton("Copy details")
+        self.button, self.copy = make_button("", self._pressed), make_button("Copy details", self._copy_details)
         self.verdict = _VerdictBox()
         self.advice = make_note()
         self.use_ssh = ToolButton("Or use etcd over SSH, which needs no local files", "arrow")
-        self._steps, self._members = stacked(spacing=0), stacked(spacing=0)
+        self._steps, self._members = vbox(), vbox()
         self._members_title, self._advice_title = (
             make_label("Members", kind="heading"),
             make_label("What to do", kind="heading"),
@@ -161,26 +160,20 @@ class ConnectionTest(QWidget):
 
     def _build(self) -> None:
         self.setAccessibleName("Connection test")
-        self.button.clicked.connect(self._pressed)
-        self.copy.clicked.connect(self._copy_details)
         self.use_ssh.clicked.connect(self.ssh_requested)
         for title in (self._members_title, self._advice_title):
             title.setContentsMargins(_INSET, 14, _INSET, SPACE)
             title.setIndent(0)
         self.advice.setContentsMargins(_INSET, 0, _INSET, GAP)
-        link = stacked(self.use_ssh)
-        link.setContentsMargins(GAP, SPACE, 0, 0)
-        column = stacked(
-            *(self.verdict, self._steps, self._members_title, self._members),
-            *(self._advice_title, self.advice, link),
-            spacing=0,
+        link = vbox(self.use_ssh, margins=(GAP, SPACE, 0, 0))
+        column = vbox(
+            self.verdict, self._steps, self._members_title, self._members, self._advice_title, self.advice, link, None
         )
         column.insertSpacing(1, GAP)
-        column.addStretch(1)
         self.setLayout(column)
 
 
-def _fill(column: QVBoxLayout, rows: Sequence[SummaryRow], names: ShortNames | None) -> None:
+def _fill(column: QBoxLayout, rows: Sequence[SummaryRow], names: ShortNames | None) -> None:
     """Replace the rows. With `names` they are members, whose states are aligned."""
     while (item := column.takeAt(0)) is not None:
         if (old := item.widget()) is not None:

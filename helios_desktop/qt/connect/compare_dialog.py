@@ -1,9 +1,10 @@
 """Compares the data of all members, after saying what that costs them."""
 
-from PySide6.QtWidgets import QPushButton, QWidget
+from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
 
@@ -24,12 +25,9 @@ class CompareDialog(ModalDialog):
             "difference, or if the history is compacted meanwhile. Nothing is changed."
         )
         self.text.setWordWrap(True)
-        self.compare = QPushButton("Compare")
-        self.compare.clicked.connect(self._start)
+        self.compare = make_button("Compare", self._start)
         self.body.addWidget(self.text)
-        close = QPushButton("Close")
-        close.clicked.connect(self.reject)
-        self.add_buttons(close, self.compare, takes_enter=False)
+        self.add_buttons(make_button("Close", self.reject), self.compare, takes_enter=False)
 
     def _start(self) -> None:
         self.compare.setEnabled(False)

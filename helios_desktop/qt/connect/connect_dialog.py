@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QStackedLayout, QWidget
+from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QStackedLayout, QWidget
 
 from helios_desktop.core.config.choices import GATEWAY, LOGS, DialogChoice, ssh_choice
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -20,6 +20,8 @@ from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.log_files import LogFiles
 from helios_desktop.qt.connect.targets import TargetError, make_config
 from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.widgets.boxes import hbox, scroll_area
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_note, show_tip
 
@@ -79,8 +81,8 @@ class ConnectDialog(ModalDialog):
         self.test = ConnectionTest(tasks, run_check)
         self.logs = LogFiles()
         self._pages = QStackedLayout()
-        self.accept_button = QPushButton()
-        self._fields = _scrolling(self.form)
+        self.accept_button = make_button("", self.accept)
+        self._fields = scroll_area(self.form)
         self._build()
         self._on_test_change()
         if known is not None and not only_saves and (known.username or self.form.choice is GATEWAY):
@@ -241,12 +243,8 @@ class ConnectDialog(ModalDialog):
     def _build(self) -> None:
         self._fields.setFixedWidth(LABEL_PX + FIELD_PX + PADDING - PAD + 4)
         connecting = QWidget()
-        columns = QHBoxLayout(connecting)
-        columns.setContentsMargins(0, 0, 0, 0)
-        columns.setSpacing(PAD - 4)
-        columns.addWidget(self._fields)
-        results = _scrolling(self.test)
-        columns.addWidget(results, 1)
+        results = scroll_area(self.test)
+        connecting.setLayout(hbox(self._fields, results, gap=PAD - 4, grows=results))
         self.body.setContentsMargins(PADDING, PADDING, PADDING, 0)
         self.body.setSpacing(0)
         self.body.addWidget(self.reason)
@@ -257,10 +255,8 @@ class ConnectDialog(ModalDialog):
         self.body.addLayout(self._pages, 1)
         self._pages.addWidget(connecting)
         self._pages.addWidget(self.logs)
-        cancel = QPushButton("Cancel")
+        cancel = make_button("Cancel", self.reject)
         self.add_buttons(cancel, self.accept_button, left=(self.test.button, self.test.copy))
-        cancel.clicked.connect(self.reject)
-        self.accept_button.clicked.connect(self.accept)
         self.finished.connect(self.test.stop)
         self.form.choices.chosen.connect(self._show_page)
         self.form.changed.connect(self.test.clear)
@@ -268,13 +264,3 @@ class ConnectDialog(ModalDialog):
         self.test.requested.connect(self._start_test)
         self.test.changed.connect(self._on_test_change)
         self.test.ssh_requested.connect(self._use_ssh)
-
-
-def _scrolling(content: QWidget) -> QScrollArea:
-    area = QScrollArea()
-    content.setProperty("kind", "ground")
-    area.setWidget(content)
-    area.setWidgetResizable(True)
-    area.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-    area.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-    return area

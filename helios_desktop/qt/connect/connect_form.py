@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtCore import QRegularExpression, Signal
 from PySide6.QtGui import QRegularExpressionValidator
-from PySide6.QtWidgets import QCheckBox, QComboBox, QHBoxLayout, QLineEdit, QPushButton, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QWidget
 
 from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, LOGS, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.config.cluster_config import with_tls
@@ -25,7 +25,8 @@ from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path,
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
 from helios_desktop.qt.connect.targets import plain_text_warning
 from helios_desktop.qt.widgets.announcements import announce
-from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import file_to_open
 from helios_desktop.qt.widgets.fields import ColourButton, Segments
 from helios_desktop.qt.widgets.labels import show_tip
@@ -75,7 +76,6 @@ class ConnectForm(QWidget):
         self.colour = ColourButton()
         self.more = ToolButton()
         self._more_row = QWidget()
-        self._column = QVBoxLayout(self)
         self.rows = self._make_rows()
         self._set_up_fields()
         if known is not None:
@@ -337,9 +337,8 @@ class ConnectForm(QWidget):
             ("cert_file", "Client certificate", self.cert_file),
             ("key_file", "Client key", self.key_file),
         ):
-            choose = QPushButton("Choose…")
+            choose = make_button("Choose…", partial(self._choose_file, field))
             choose.setAccessibleName(f"Choose the file: {text}")
-            choose.clicked.connect(partial(self._choose_file, field))
             rows[name] = FormRow(text, field, beside=choose)
         return rows
 
@@ -365,12 +364,6 @@ class ConnectForm(QWidget):
         self.environment.show_value("")
         self.keep.setChecked(True)
         self.more.setCheckable(True)
-        row = QHBoxLayout(self._more_row)
-        row.setContentsMargins(LABEL_PX - PADDING - 4, 0, 0, 0)
-        row.addWidget(self.more)
-        row.addStretch(1)
-        self._column.setContentsMargins(0, 0, 0, 0)
-        self._column.setSpacing(11)
-        for widget in (*self.rows.values(), self._more_row):
-            self._column.addWidget(widget)
-        self._column.addStretch(1)
+        self._more_row.setLayout(hbox(self.more, None, margins=(LABEL_PX - PADDING - 4, 0, 0, 0)))
+        self._column = vbox(*self.rows.values(), self._more_row, None, gap=11)
+        self.setLayout(self._column)

@@ -10,8 +10,7 @@ from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit,
 from helios_desktop.core.config.choices import DialogChoice
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.widgets.boxes import vbox
-from helios_desktop.qt.widgets.dialogs import stacked
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
 
 LABEL_PX: Final = 120
@@ -119,16 +118,11 @@ class FormRow(QWidget):
         self.note.setFont(ui_font(SMALL))
         if text:
             field.setAccessibleName(text)
-        line = QHBoxLayout()
-        line.setSpacing(GAP)
-        line.addWidget(field, 1)
-        if beside is not None:
-            line.addWidget(beside)
-        row = QHBoxLayout(self)
-        row.setContentsMargins(0, 0, 0, 0)
-        row.setSpacing(0)
-        row.addWidget(self.label, 0, Qt.AlignmentFlag.AlignTop)
-        row.addLayout(stacked(line, self.note, *([] if below is None else [below]), spacing=SPACE), 1)
+        line = hbox(field, *([] if beside is None else [beside]), grows=field)
+        column = vbox(line, self.note, *([] if below is None else [below]), gap=SPACE)
+        row = hbox(self.label, column, gap=0, grows=column)
+        row.setAlignment(self.label, Qt.AlignmentFlag.AlignTop)
+        self.setLayout(row)
         self.setFixedWidth(LABEL_PX + FIELD_PX)
         self.show_note()
 

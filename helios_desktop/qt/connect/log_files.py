@@ -6,13 +6,15 @@ from typing import Final
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QDragEnterEvent, QDropEvent, QFont
-from PySide6.QtWidgets import QFileDialog, QHBoxLayout, QListWidget, QListWidgetItem, QPushButton, QWidget
+from PySide6.QtWidgets import QFileDialog, QListWidget, QListWidgetItem, QPushButton, QWidget
 
 from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
 from helios_desktop.qt.style.theme import theme_of, ui_font
-from helios_desktop.qt.widgets.dialogs import PADDING, FilesDialog, dropped_files, stacked
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import make_button
+from helios_desktop.qt.widgets.dialogs import PADDING, FilesDialog, dropped_files
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
 
 _HINT: Final = "Add the logs of all members, or drop them here. They can be rotated, compressed or in an archive."
@@ -25,7 +27,7 @@ class LogFiles(QWidget):
         super().__init__()
         self.list = QListWidget()
         self.add_files, self.add_folder = QPushButton("Add files…"), QPushButton("Add folder…")
-        self.remove = QPushButton("Remove")
+        self.remove = make_button("Remove", self._remove_selected)
         self.note = make_note(kind="faint")
         self._build()
         self._show_change()
@@ -87,30 +89,20 @@ class LogFiles(QWidget):
         self.list.setFixedWidth(LABEL_PX + FIELD_PX)
         self.note.setFont(ui_font(SMALL))
         self.note.setFixedWidth(LABEL_PX + FIELD_PX)
-        buttons = QHBoxLayout()
-        buttons.setSpacing(GAP)
-        buttons.addWidget(self.add_files)
-        buttons.addWidget(self.add_folder)
-        buttons.addStretch(1)
-        buttons.addWidget(self.remove)
+        files = vbox(self.list, self.note, hbox(self.add_files, self.add_folder, None, self.remove), gap=GAP)
         emphasis = ui_font(weight=QFont.Weight.DemiBold)
         source = file_source()
         purpose, commands = ("", ()) if source is None else (source.purpose, source.commands)
-        about = stacked(make_label("What logs show", font=emphasis), make_note(purpose, kind="dim"))
+        about = vbox(make_label("What logs show", font=emphasis), make_note(purpose), gap=SPACE)
         about.addSpacing(PAD)
         about.addWidget(make_label("Save the log on each member", font=emphasis))
         for name, command in commands:
             text = make_label(command, font=theme_of(self).mono)
             text.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
             about.addSpacing(SPACE)
-            about.addLayout(stacked(make_label(name, kind="dim"), text, spacing=2))
+            about.addLayout(vbox(make_label(name, kind="dim"), text, gap=2))
         about.addStretch(1)
-        row = QHBoxLayout(self)
-        row.setContentsMargins(0, 0, 0, PADDING)
-        row.setSpacing(PADDING)
-        row.addLayout(stacked(self.list, self.note, buttons, spacing=GAP))
-        row.addLayout(about, 1)
+        self.setLayout(hbox(files, about, gap=PADDING, margins=(0, 0, 0, PADDING), grows=about))
         self.add_files.clicked.connect(lambda: self._choose("Add log files", QFileDialog.FileMode.ExistingFiles))
         self.add_folder.clicked.connect(lambda: self._choose("Add a folder", QFileDialog.FileMode.Directory))
-        self.remove.clicked.connect(self._remove_selected)
         self.list.itemSelectionChanged.connect(self._show_change)

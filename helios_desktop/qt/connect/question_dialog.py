@@ -3,13 +3,14 @@
 import asyncio
 from functools import partial
 
-from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QPushButton, QWidget
+from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import theme_of
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import MEDIUM, ModalDialog, show_dialog
 from helios_desktop.qt.widgets.labels import make_note
 
@@ -37,13 +38,11 @@ class QuestionDialog(ModalDialog):
         self.origin = make_note(f"To connect to {question.host}{of_cluster}")
         self.text = make_note(question.text.strip(), kind="")
         self.secret = QLineEdit()
-        self.cancel = QPushButton("Cancel")
-        self.accept_button = QPushButton("Continue" if question.is_secret else "Yes, connect")
+        self.cancel = make_button("Cancel", self.reject)
+        self.accept_button = make_button("Continue" if question.is_secret else "Yes, connect", self.accept)
         self.body.setSpacing(PAD)
         self.body.addWidget(self.origin)
         self.body.addWidget(self.text)
-        self.cancel.clicked.connect(self.reject)
-        self.accept_button.clicked.connect(self.accept)
         if question.is_secret:
             self._add_secret()
         else:

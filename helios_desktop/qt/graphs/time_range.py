@@ -8,7 +8,7 @@ from functools import partial
 from typing import Final
 
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
-from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
+from PySide6.QtWidgets import QLineEdit, QMenu, QWidget
 
 from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.formatting import (
@@ -24,7 +24,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
-from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.buttons import ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.labels import make_note, show_text
 
@@ -248,12 +248,9 @@ class RangeDialog(ModalDialog):
         form = make_form()
         add_row(form, f"From ({zone_label(self._times, ends_ns[0])})", self.start)
         add_row(form, f"To ({zone_label(self._times, ends_ns[1])})", self.end)
-        cancel, show = QPushButton("Cancel"), QPushButton("Show")
-        cancel.clicked.connect(self.reject)
-        show.clicked.connect(self.accept)
         self.body.addLayout(form)
         self.body.addWidget(self.problem)
-        self.add_buttons(cancel, show)
+        self.add_buttons(make_button("Cancel", self.reject), make_button("Show", self.accept))
 
     def accept(self) -> None:
         """Apply the entered range to the graphs and close the dialog; if it is invalid, show why and stay open."""

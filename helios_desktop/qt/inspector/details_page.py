@@ -21,7 +21,7 @@ from PySide6.QtGui import (
     QTextCursor,
     QTextDocument,
 )
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QFrame, QTextBrowser, QWidget
 
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
@@ -31,6 +31,7 @@ from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import make_note
@@ -96,16 +97,8 @@ class DetailsPage(QWidget):
         """Who sent the message that is shown, and when. It stays in view while the text scrolls."""
         self.origin.setContentsMargins(MARGIN, 4, MARGIN, 4)
         self.origin.hide()
-        self._buttons = QHBoxLayout()
-        self._buttons.setContentsMargins(MARGIN, 12, MARGIN, MARGIN)
-        self._buttons.setSpacing(8)
-        self._buttons.addStretch(1)
-        column = QVBoxLayout(self)
-        column.setContentsMargins(0, 0, 0, 0)
-        column.setSpacing(0)
-        column.addWidget(self.origin)
-        column.addWidget(self.text, 1)
-        column.addLayout(self._buttons)
+        self._buttons = hbox(None, margins=(MARGIN, 12, MARGIN, MARGIN))
+        self.setLayout(vbox(self.origin, self.text, self._buttons, grows=self.text))
         self.setFocusProxy(self.text)
         self.text.anchorClicked.connect(self._follow)
 

@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QKeyEvent
-from PySide6.QtWidgets import QDialog, QPlainTextEdit, QPushButton, QWidget
+from PySide6.QtWidgets import QDialog, QPlainTextEdit, QWidget
 
 from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.errors import FAILURES
@@ -27,6 +27,7 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
 
@@ -67,9 +68,7 @@ class NoteDialog(ModalDialog):
         self.edit.setPlaceholderText("Optional note. Enter saves, Shift+Enter starts a new line.")
         self.edit.selectAll()
         self.on = make_note(on)
-        self.save, cancel = QPushButton("Save"), QPushButton("Cancel")
-        self.save.clicked.connect(self.accept)
-        cancel.clicked.connect(self.reject)
+        self.save, cancel = make_button("Save", self.accept), make_button("Cancel", self.reject)
         self.body.setSpacing(PAD)
         if problem:
             self.body.addWidget(make_note(problem, kind="problem"))

@@ -6,11 +6,12 @@ from typing import Any, Final
 
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QKeySequence, QShortcut
-from PySide6.QtWidgets import QHeaderView, QPushButton, QWidget
+from PySide6.QtWidgets import QHeaderView, QWidget
 
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, date_time_text, zone_label
 from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import Dialog, DialogTable
 from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text
 from helios_desktop.qt.widgets.table_model import TableModel
@@ -92,9 +93,9 @@ class NotesDialog(Dialog):
         self.model = NotesModel()
         self.table = DialogTable(self.model, "Bookmarks and notes by time")
         self.whole = make_note()
-        self.go = QPushButton("Show on timeline")
-        self.edit = QPushButton("Edit…")
-        self.remove = QPushButton("Remove")
+        self.go = make_button("Show on timeline", lambda: self._emit_selected(self.chosen))
+        self.edit = make_button("Edit…", lambda: self._emit_selected(self.edit_requested))
+        self.remove = make_button("Remove", lambda: self._emit_selected(self.remove_requested))
         self._build()
 
     def set_time_style(self, style: TimeStyle) -> None:
@@ -139,17 +140,12 @@ class NotesDialog(Dialog):
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         for column in (NoteColumn.TEXT, NoteColumn.WHAT):
             header.setSectionResizeMode(column, QHeaderView.ResizeMode.Stretch)
-        close = QPushButton("Close")
         self.body.setSpacing(PAD)
         self.body.addWidget(self.table, 1)
         self.body.addWidget(self.whole)
-        self.add_buttons(close, self.go, left=(self.edit, self.remove))
+        self.add_buttons(make_button("Close", self.reject), self.go, left=(self.edit, self.remove))
         self.table.selectionModel().currentRowChanged.connect(lambda _now, _before: self._show_selected())
         self.table.activated.connect(lambda _index: self._emit_selected(self.chosen))
-        self.go.clicked.connect(lambda: self._emit_selected(self.chosen))
-        self.edit.clicked.connect(lambda: self._emit_selected(self.edit_requested))
-        self.remove.clicked.connect(lambda: self._emit_selected(self.remove_requested))
-        close.clicked.connect(self.reject)
         delete = QShortcut(QKeySequence(QKeySequence.StandardKey.Delete), self.table)
         delete.setContext(Qt.ShortcutContext.WidgetShortcut)
         delete.activated.connect(lambda: self._emit_selected(self.remove_requested))

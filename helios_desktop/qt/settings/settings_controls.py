@@ -14,15 +14,14 @@ from PySide6.QtWidgets import (
     QCheckBox,
     QComboBox,
     QDoubleSpinBox,
-    QHBoxLayout,
     QLineEdit,
     QPushButton,
-    QVBoxLayout,
     QWidget,
 )
 
 from helios_desktop.core.config.setting_schema import Setting, initial_value, split_annotated
 from helios_desktop.qt.style.style_sheet import GAP, SPACE
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.fields import Segments, Switch
 from helios_desktop.qt.widgets.labels import make_label
 
@@ -152,9 +151,6 @@ def _text(setting: Setting, on_change: OnChange) -> Control:
 
 def _checkboxes(values: Sequence[str], titles: Mapping[str, str], on_change: OnChange) -> Control:
     group = QWidget()
-    column = QVBoxLayout(group)
-    column.setContentsMargins(0, 0, 0, 0)
-    column.setSpacing(SPACE)
     boxes = {value: QCheckBox(titles.get(value, value)) for value in values}
 
     def report(_is_checked: bool) -> None:
@@ -166,7 +162,7 @@ def _checkboxes(values: Sequence[str], titles: Mapping[str, str], on_change: OnC
 
     for box in boxes.values():
         box.clicked.connect(report)
-        column.addWidget(box)
+    group.setLayout(vbox(*boxes.values(), gap=SPACE))
     return Control(group, show)
 
 
@@ -183,17 +179,12 @@ class _NameTable(QWidget):
         self._on_change = on_change
         self._value: dict[str, Any] = {}
         self._parts: dict[str, tuple[QWidget, Control]] = {}
-        self._rows = QVBoxLayout()
-        self._rows.setSpacing(GAP)
+        self._rows = vbox(gap=GAP)
         self.add = _Combo()
         self.add.setFixedWidth(_WIDTH_PX)
         self.add.setAccessibleName("Add")
         self.add.activated.connect(self._add)
-        column = QVBoxLayout(self)
-        column.setContentsMargins(0, 0, 0, 0)
-        column.setSpacing(GAP)
-        column.addLayout(self._rows)
-        column.addWidget(self.add)
+        self.setLayout(vbox(self._rows, self.add, gap=GAP))
         self._update_choices()
 
     def show_value(self, value: Mapping[str, Any]) -> None:
@@ -209,9 +200,6 @@ class _NameTable(QWidget):
 
     def _row(self, name: str) -> tuple[QWidget, Control]:
         row = QWidget()
-        line = QHBoxLayout(row)
-        line.setContentsMargins(0, 0, 0, 0)
-        line.setSpacing(GAP)
         title = self._known.get(name, name)
         control = self._make(lambda value: self._on_change({**self._value, name: value}))
         control.widget.setAccessibleName(title)
@@ -222,9 +210,8 @@ class _NameTable(QWidget):
         remove.clicked.connect(
             lambda: self._on_change({other: kinds for other, kinds in self._value.items() if other != name})
         )
-        line.addWidget(make_label(title), 1)
-        line.addWidget(control.widget)
-        line.addWidget(remove)
+        label = make_label(title)
+        row.setLayout(hbox(label, control.widget, remove, grows=label))
         self._rows.addWidget(row)
         return row, control
 

@@ -6,10 +6,7 @@ from typing import Any, Final
 from PySide6.QtCore import Qt, QUrl
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import (
-    QHBoxLayout,
-    QPushButton,
-    QScrollArea,
-    QVBoxLayout,
+    QBoxLayout,
     QWidget,
 )
 
@@ -23,6 +20,8 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import GAP, PAD
+from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
@@ -48,7 +47,7 @@ class SettingRow(QWidget):
         self._put = put
         self.control = control_for(setting, self._change, names)
         self.title, self.about = make_label(setting.title), make_note(setting.about)
-        self.back = QPushButton(_reset_text(setting))
+        self.back = make_button(_reset_text(setting), lambda: self._change(setting.default))
         self.error = make_note(kind="problem")
         self._value: Any = setting.default
         self._build()
@@ -73,35 +72,16 @@ class SettingRow(QWidget):
         self.back.setAccessibleName(f"Reset to default: {self.setting.title}")
         self.back.setProperty("kind", "back")
         self.back.setAutoDefault(False)
-        self.back.clicked.connect(lambda: self._change(self.setting.default))
         policy = self.back.sizePolicy()
         policy.setRetainSizeWhenHidden(True)
         self.back.setSizePolicy(policy)
         self.error.hide()
-        head, words = QHBoxLayout(), QVBoxLayout()
-        head.setSpacing(PAD)
-        head.addWidget(self.title)
-        head.addWidget(self.back)
-        head.addStretch(1)
-        words.setSpacing(0)
-        words.addLayout(head)
-        words.addWidget(self.about)
-        words.addWidget(self.error)
-        words.addStretch(1)
-        line = QHBoxLayout()
-        line.setContentsMargins(0, 6, 0, 7)
-        line.setSpacing(PADDING)
-        line.addLayout(words, 1)
-        line.addLayout(self._control_and_unit())
-        column = QVBoxLayout(self)
-        column.setContentsMargins(0, 0, 0, 0)
-        column.setSpacing(0)
-        column.addWidget(make_rule())
-        column.addLayout(line)
+        words = vbox(hbox(self.title, self.back, None, gap=PAD), self.about, self.error, None)
+        line = hbox(words, self._control_and_unit(), gap=PADDING, margins=(0, 6, 0, 7), grows=words)
+        self.setLayout(vbox(make_rule(), line))
 
-    def _control_and_unit(self) -> QHBoxLayout:
-        row, widget = QHBoxLayout(), self.control.widget
-        row.setSpacing(GAP)
+    def _control_and_unit(self) -> QBoxLayout:
+        row, widget = hbox(), self.control.widget
         row.addWidget(widget, 0, Qt.AlignmentFlag.AlignTop)
         if self.setting.unit or isinstance(widget, Switch):
             unit = make_label(self.setting.unit, kind="dim")
@@ -135,7 +115,7 @@ class SettingsDialog(ModalDialog):
         self._footers = footers or {}
         self.rows: dict[tuple[str, ...], SettingRow] = {}
         self.mistakes = make_note(kind="problem")
-        self.open_file = QPushButton(f"Open {settings.file.path.name}")
+        self.open_file = make_button(f"Open {settings.file.path.name}", self._open_file)
         self._build()
         self._show()
         settings.changed.connect(self._show)
@@ -164,37 +144,24 @@ class SettingsDialog(ModalDialog):
 
     def _build(self) -> None:
         content = QWidget()
-        content.setProperty("kind", "ground")
-        column = QVBoxLayout(content)
-        column.setContentsMargins(0, 0, PADDING, 0)
-        column.setSpacing(0)
+        column = vbox(margins=(0, 0, PADDING, 0))
+        content.setLayout(column)
         for section in sections_of(Settings):
             self._add(section, column)
         column.addStretch(1)
-        page = QScrollArea(widgetResizable=True)
-        page.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        page.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        page.setWidget(content)
         self.body.setContentsMargins(PADDING, PADDING, 0, 0)
         self.body.addWidget(self.mistakes)
-        self.body.addWidget(page, 1)
-        done = QPushButton("Done")
-        done.clicked.connect(self.accept)
+        self.body.addWidget(scroll_area(content), 1)
         self.open_file.setToolTip(str(self._settings.file.path))
-        self.open_file.clicked.connect(self._open_file)
         hint = make_label("Changes apply immediately", kind="dim")
         # Enter finishes a number, and not the dialog.
-        self.add_buttons(done, left=(self.open_file, hint), takes_enter=False)
+        self.add_buttons(make_button("Done", self.accept), left=(self.open_file, hint), takes_enter=False)
 
-    def _add(self, section: Section, column: QVBoxLayout) -> None:
-        heading = QWidget()
-        words = QVBoxLayout(heading)
-        words.setContentsMargins(0, 14 if self.rows else 0, 0, 6)
-        words.setSpacing(2)
-        words.addWidget(make_label(section.title, kind="heading"))
+    def _add(self, section: Section, column: QBoxLayout) -> None:
+        heading = vbox(make_label(section.title, kind="heading"), gap=2, margins=(0, 14 if self.rows else 0, 0, 6))
         if section.about:
-            words.addWidget(make_note(section.about))
-        column.addWidget(heading)
+            heading.addWidget(make_note(section.about))
+        column.addLayout(heading)
         for setting in section.settings:
             row = SettingRow(setting, self._settings.put, self._names_for(setting.path))
             self.rows[setting.path] = row
@@ -215,15 +182,10 @@ class AlertTest(QWidget):
         super().__init__()
         self._settings = settings
         self._tasks = tasks
-        self.button = QPushButton("Send a test")
+        self.button = make_button("Send a test", self._start)
         self.button.setAutoDefault(False)
-        self.button.clicked.connect(self._start)
         self.result = make_note()
-        line = QHBoxLayout(self)
-        line.setContentsMargins(PAD, 0, 0, GAP)
-        line.setSpacing(PAD)
-        line.addWidget(self.result, 1)
-        line.addWidget(self.button)
+        self.setLayout(hbox(self.result, self.button, gap=PAD, margins=(PAD, 0, 0, GAP), grows=self.result))
 
     def _start(self) -> None:
         self.button.setEnabled(False)

@@ -6,12 +6,13 @@ from typing import Final
 
 from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QHBoxLayout, QLayout, QMenu, QPushButton, QSizePolicy, QWidget
+from PySide6.QtWidgets import QLayout, QMenu, QPushButton, QSizePolicy, QWidget
 
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
 from helios_desktop.qt.style.style_sheet import SMALL, SPACE
 from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.boxes import hbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 
 _SHORT_FROM: Final = 10_000
@@ -39,10 +40,9 @@ class Chips(QWidget):
         self.more = ToolButton("", "chevron_down")
         self._counts: Mapping[RowKind, int | None] = {}
         self._empty = set(RowKind)  # as last counted, so that no chip flickers during a count
-        row = QHBoxLayout(self)
-        row.setContentsMargins(0, 0, 0, 0)
-        row.setSpacing(SPACE)
+        row = hbox(*self.buttons.values(), self.more, None, gap=SPACE)
         row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
+        self.setLayout(row)
         for kind, button in self.buttons.items():
             button.setCheckable(True)
             button.setProperty("kind", "chip")
@@ -50,9 +50,6 @@ class Chips(QWidget):
             button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
             button.setToolTip(_TIPS.get(kind, ""))
             button.clicked.connect(self.changed)
-            row.addWidget(button)
-        row.addWidget(self.more)
-        row.addStretch()
         self.more.setAccessibleName("More kinds of rows")
         self.more.setToolTip(self.more.accessibleName())
         self.more.clicked.connect(self._open_menu)

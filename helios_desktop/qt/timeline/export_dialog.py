@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, QPushButton, QRadioButton, QWidget
+from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, QRadioButton, QWidget
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, KeptTimeline, source_of
@@ -33,7 +33,9 @@ from helios_desktop.core.system.threads import IsCancelled, Progress, in_thread,
 from helios_desktop.core.timeline.filter_text import filter_text
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.dialogs import add_row, make_form, stacked
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import make_button
+from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.writing_dialog import (
@@ -42,7 +44,6 @@ from helios_desktop.qt.widgets.writing_dialog import (
     WritingError,
     default_path,
     radio_rows,
-    row_of,
 )
 
 MAX_COPIED: Final = 2_000
@@ -93,7 +94,7 @@ class ExportDialog(WritingDialog):
         self.preview = QPlainTextEdit()
         self.preview_note = make_label(kind="faint")
         self.size_note = make_label(kind="dim")
-        self.copy = QPushButton("Copy")
+        self.copy = make_button("Copy", self._copy)
         self.written.connect(view.file_written)
         self.written.connect(self._remember)
         self._build(view)
@@ -248,9 +249,10 @@ class ExportDialog(WritingDialog):
         self.preview.setFixedHeight(160)
         form = make_form()
         add_row(form, "Rows", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
-        add_row(form, "Format", self.formats, stacked(self.formats, self.format_note, spacing=4))
+        add_row(form, "Format", self.formats, vbox(self.formats, self.format_note, gap=4))
         add_row(form, "Options", self.is_utc)
-        parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
+        heading = hbox(make_label("Preview", kind="dim"), self.preview_note, None, gap=10)
+        parts: list[QWidget | QLayout] = [heading, self.preview]
         if dropped := self._source.dropped:
             message = f"{count_text(dropped)} older events were deleted by retention and cannot be exported."
             parts.append(make_label(message, kind="dim"))
@@ -264,7 +266,6 @@ class ExportDialog(WritingDialog):
         self.formats.chosen.connect(self._format_chosen)
         self.is_utc.clicked.connect(self._changed)
         self.path.textChanged.connect(self._name_changed)
-        self.copy.clicked.connect(self._copy)
 
 
 def _scope_text(query: Query, view: ViewContext) -> str:

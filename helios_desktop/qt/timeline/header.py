@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QPoint, QStringListModel, Qt, QTimer, Signal
 from PySide6.QtGui import QFocusEvent, QFont, QKeyEvent, QResizeEvent
-from PySide6.QtWidgets import QApplication, QCompleter, QHBoxLayout, QMenu, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QApplication, QCompleter, QMenu, QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import count_text
@@ -16,6 +16,7 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_font, show_kind, show_tip
@@ -81,7 +82,7 @@ class TimelineHeader(QWidget):
         self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Leads to the incidents that the user has not seen yet."""
-        self._title, self._search_line = make_label("Timeline"), QWidget()
+        self._title, self._search_line = make_label("Timeline"), QWidget(self)
         self.message = ElidedLabel("faint")
         self.search_button = ToolButton("Filter", "search")
         self.search = _FilterField()
@@ -227,27 +228,13 @@ class TimelineHeader(QWidget):
             show_font(button, px)
 
     def _build(self) -> None:
-        column, first, second = QVBoxLayout(self), QHBoxLayout(), QHBoxLayout(self._search_line)
-        column.setContentsMargins(OUTDENT, 1, MARGIN - PADDING, 1)
-        column.setSpacing(0)
-        column.addLayout(first)
-        column.addWidget(self._search_line)
+        buttons = self.newer, self.unseen_button, self.search_button, self.export, self.more_graphs
+        first = hbox(self._title, self.chips, *buttons, gap=0, grows=self.chips)
+        second = hbox(self.search, self.nodes, self.message, gap=PADDING, margins=(0, 2, 0, 2), grows=self.search)
+        second.setStretchFactor(self.message, 1)
+        self._search_line.setLayout(second)
+        self.setLayout(vbox(first, self._search_line, margins=(OUTDENT, 1, MARGIN - PADDING, 1)))
         self._title.setContentsMargins(0, 0, 12, 0)
-        for part in (
-            self._title,
-            self.chips,
-            self.newer,
-            self.unseen_button,
-            self.search_button,
-            self.export,
-            self.more_graphs,
-        ):
-            first.addWidget(part, int(part is self.chips))
-        second.setContentsMargins(0, 2, 0, 2)
-        second.setSpacing(PADDING)
-        second.addWidget(self.search, 1)
-        second.addWidget(self.nodes)
-        second.addWidget(self.message, 1)
         self.unseen_button.hide()
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, Qt, QTimer, Signal
-from PySide6.QtWidgets import QVBoxLayout, QWidget
+from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.model.event import Event
@@ -30,6 +30,7 @@ from helios_desktop.qt.timeline.loader import STEP, Loader, Page, Pager
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
 
 SpanNs = tuple[EpochNs, EpochNs]
@@ -409,11 +410,8 @@ class TimelinePanel(QWidget):
             )
 
     def _build(self) -> None:
-        column = QVBoxLayout(self)
-        column.setContentsMargins(MARGIN - OUTDENT, 0, 0, 0)  # the background of a row is wider than its text
-        column.setSpacing(0)
-        column.addWidget(self.header)
-        column.addWidget(self.rows, 1)
+        margins = MARGIN - OUTDENT, 0, 0, 0  # the background of a row is wider than its text
+        self.setLayout(vbox(self.header, self.rows, margins=margins, grows=self.rows))
         self.setFocusProxy(self.rows)
         self.setMinimumHeight(1)
 

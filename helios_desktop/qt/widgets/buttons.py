@@ -1,5 +1,6 @@
 """Stock buttons, which get their colours from the style sheet."""
 
+from collections.abc import Callable
 from typing import Final, Literal
 
 from PySide6.QtCore import QEvent, QSize, Qt
@@ -12,6 +13,13 @@ from helios_desktop.qt.style.measures import scaled
 PADDING: Final = 8
 """From the edge of a `ToolButton` to its text, in pixels."""
 _LEAST_CHARACTERS: Final = 14
+
+
+def make_button(text: str, run: Callable[[], object]) -> QPushButton:
+    """Return a button for a dialog, which calls `run` when it is pressed."""
+    button = QPushButton(text)
+    button.clicked.connect(run)
+    return button
 
 
 class ToolButton(QToolButton):

@@ -21,7 +21,6 @@ from PySide6.QtWidgets import (
     QDialogButtonBox,
     QFileDialog,
     QFormLayout,
-    QLabel,
     QLayout,
     QPushButton,
     QTableView,
@@ -32,7 +31,7 @@ from PySide6.QtWidgets import (
 from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
 from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
-from helios_desktop.qt.widgets.labels import make_rule
+from helios_desktop.qt.widgets.labels import make_label, make_rule
 
 NARROW: Final = 560
 MEDIUM: Final = 720
@@ -217,25 +216,11 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
         field: The widget that the label names.
         layout: A layout that already contains `field` and further widgets; None if `field` is alone.
     """
-    label = QLabel(text)
+    label = make_label(text, kind="dim")
     label.setBuddy(field)
-    label.setProperty("kind", "dim")
     label.setFixedSize(GUTTER, _FIELD)
     field.setMinimumHeight(_FIELD)
-    form.addRow(label, stacked(field) if layout is None else layout)
-
-
-def stacked(*parts: QWidget | QLayout, spacing: int = SPACE) -> QVBoxLayout:
-    """Return a vertical layout of the parts, `spacing` pixels apart. A container widget would cut off wrapped text."""
-    column = QVBoxLayout()
-    column.setContentsMargins(0, 0, 0, 0)
-    column.setSpacing(spacing)
-    for part in parts:
-        if isinstance(part, QWidget):
-            column.addWidget(part)
-        else:
-            column.addLayout(part)
-    return column
+    form.addRow(label, vbox(field) if layout is None else layout)
 
 
 class DialogTable(QTableView):

@@ -11,7 +11,6 @@ from PySide6.QtWidgets import (
     QCheckBox,
     QColorDialog,
     QFrame,
-    QHBoxLayout,
     QLineEdit,
     QMenu,
     QPushButton,
@@ -20,6 +19,7 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
+from helios_desktop.qt.widgets.boxes import hbox
 
 _TRACK: Final = QSize(32, 20)
 _SWATCH_PX: Final = 12
@@ -36,9 +36,8 @@ class Segments(QFrame):
         super().__init__()
         self.buttons: dict[str, QPushButton] = {}
         self._group = QButtonGroup(self)
-        self._row = QHBoxLayout(self)
-        self._row.setContentsMargins(1, 1, 1, 1)
-        self._row.setSpacing(0)
+        self._row = hbox(gap=0, margins=(1, 1, 1, 1))
+        self.setLayout(self._row)
         self.setProperty("kind", "segments")
         self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
         for value, title in titles.items():

@@ -5,10 +5,11 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Final, TypeVar
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QLabel, QProgressBar, QPushButton, QWidget
+from PySide6.QtWidgets import QLabel, QProgressBar, QWidget
 
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 
 T = TypeVar("T")
@@ -28,12 +29,11 @@ class ProgressDialog(ModalDialog):
     def __init__(self, title: str, parent: QWidget) -> None:
         super().__init__(title, parent, _WIDTH)
         self.is_cancelled = False
-        self.bar, self.cancel = QProgressBar(), QPushButton("Cancel")
+        self.bar, self.cancel = QProgressBar(), make_button("Cancel", self.reject)
         self.bar.setAccessibleName("Progress")
         self.bar.setTextVisible(False)
         self.body.addWidget(self.bar)
         self.add_buttons(self.cancel, takes_enter=False)
-        self.cancel.clicked.connect(self.reject)
         self.show_progress(0)
 
     def show_progress(self, done: float) -> None:

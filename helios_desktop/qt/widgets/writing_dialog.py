@@ -10,13 +10,11 @@ from PySide6.QtGui import QCloseEvent
 from PySide6.QtWidgets import (
     QFileDialog,
     QFormLayout,
-    QHBoxLayout,
     QLabel,
     QLayout,
     QLineEdit,
     QMessageBox,
     QProgressBar,
-    QPushButton,
     QRadioButton,
     QWidget,
 )
@@ -25,8 +23,10 @@ from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import IsCancelled, Progress
-from helios_desktop.qt.style.style_sheet import GAP, PAD
-from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, stacked
+from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import make_button
+from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row
 from helios_desktop.qt.widgets.labels import make_note, show_kind
 
 _PROGRESS_STEPS: Final = 1_000
@@ -84,9 +84,9 @@ class WritingDialog(ModalDialog):
         self.path = QLineEdit(str(path))
         self.progress = QProgressBar()
         self.message = make_note()
-        self.save_button = QPushButton("Save")
-        self.cancel = QPushButton("Cancel")
-        self._browse = QPushButton("Choose…")
+        self.save_button = make_button("Save", self.start)
+        self.cancel = make_button("Cancel", self.reject)
+        self._browse = make_button("Choose…", self.choose_file)
 
     def reject(self) -> None:
         """Cancel the writing, or close the dialog if it is not writing."""
@@ -150,18 +150,11 @@ class WritingDialog(ModalDialog):
         self.progress.setRange(0, _PROGRESS_STEPS)
         self.progress.setTextVisible(False)
         self.progress.setVisible(False)
-        file = QHBoxLayout()
-        file.setSpacing(GAP)
-        file.addWidget(self.path, 1)
-        file.addWidget(self._browse)
-        add_row(form, "File", self.path, file)
+        add_row(form, "File", self.path, hbox(self.path, self._browse, grows=self.path))
         self.body.setSpacing(PAD)
-        self.body.addLayout(stacked(form, *parts, self.message, spacing=PAD))
+        self.body.addLayout(vbox(form, *parts, self.message, gap=PAD))
         self.add_buttons(self.cancel, self.save_button, left=(*left, self.progress))
         self.path.textChanged.connect(self._path_changed)
-        self._browse.clicked.connect(self.choose_file)
-        self.cancel.clicked.connect(self.reject)
-        self.save_button.clicked.connect(self.start)
         self._path_changed()
 
     async def _write(self, path: Path, write: Write) -> None:
@@ -231,17 +224,7 @@ class WritingDialog(ModalDialog):
 
 def radio_rows(choices: Iterable[tuple[QRadioButton, QLabel]]) -> QLayout:
     """Return a vertical layout with one row per pair: the radio button, and the label at its right."""
-    return stacked(*(row_of(*choice) for choice in choices), spacing=0)
-
-
-def row_of(*widgets: QWidget) -> QLayout:
-    """Return a left-aligned row of the widgets."""
-    row = QHBoxLayout()
-    row.setSpacing(10)
-    for widget in widgets:
-        row.addWidget(widget)
-    row.addStretch(1)
-    return row
+    return vbox(*(hbox(*choice, None, gap=10) for choice in choices))
 
 
 def default_folder(last_folder: str) -> Path:

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import Qt
-from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
@@ -16,7 +16,7 @@ from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import scroll_area
+from helios_desktop.qt.widgets.boxes import scroll_area, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
@@ -249,15 +249,10 @@ class DemoPanel(QWidget):
 
     def _build(self) -> None:
         body = QWidget()
-        column = QVBoxLayout(body)
-        column.setContentsMargins(MARGIN, 4, MARGIN, 12)
-        column.setSpacing(12)
+        body.setLayout(vbox(self._choice, self._grid, None, gap=12, margins=(MARGIN, 4, MARGIN, 12)))
         self._node_grid.setContentsMargins(1, 1, 1, 1)
         self._node_grid.setSpacing(0)
         self._grid.setSpacing(GAP)
-        column.addWidget(self._choice)
-        column.addLayout(self._grid)
-        column.addStretch(1)
         for fault in FAULTS:
             self._add(fault.id, fault.name, partial(self._toggle, fault), fault.tip)
         self._add_heading(0, "")
@@ -276,12 +271,10 @@ class DemoPanel(QWidget):
         self._grid.addWidget(self.address, row + 2, 0, 1, _COLUMNS)
         self._add("address", "Copy address", partial(self._copy, "url"), half=1)
         self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half=2)
-        outer = QVBoxLayout(self)
-        outer.setContentsMargins(0, 0, 0, 0)
-        outer.addWidget(scroll_area(body), 1)
+        buttons = scroll_area(body)
         # Below all buttons, so that none of them moves when it appears.
         self.error.setContentsMargins(MARGIN, 8, MARGIN, 12)
-        outer.addWidget(self.error)
+        self.setLayout(vbox(buttons, self.error, gap=6, grows=buttons))
 
     def _add_heading(self, number: int, text: str) -> None:
         row = self._grid.rowCount()

@@ -14,7 +14,6 @@ from PySide6.QtWidgets import (
     QDialog,
     QMainWindow,
     QStackedWidget,
-    QVBoxLayout,
     QWidget,
 )
 
@@ -45,6 +44,7 @@ from helios_desktop.qt.playback.playback_controller import PlaybackController
 from helios_desktop.qt.settings.settings_controller import SettingsController
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.dialogs import dropped_files
 from helios_desktop.qt.window.actions import action_context, window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
@@ -354,12 +354,7 @@ class MainWindow(QMainWindow):
         central = self._central
         central.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
         central.setAccessibleName("Overview")
-        column = QVBoxLayout(central)
-        column.setContentsMargins(0, 0, 0, 0)
-        column.setSpacing(0)
-        column.addWidget(self.panels.header)
-        column.addWidget(self.pages, 1)
-        column.addWidget(self.panels.banner)
+        central.setLayout(vbox(self.panels.header, self.pages, self.panels.banner, grows=self.pages))
         self.setCentralWidget(central)
         self.setMinimumSize(*MINIMUM)
 

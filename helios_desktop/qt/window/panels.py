@@ -5,7 +5,7 @@ from typing import Final
 
 from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QBoxLayout, QHBoxLayout, QSplitter, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QBoxLayout, QSplitter, QWidget
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine
@@ -28,6 +28,7 @@ from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
@@ -90,7 +91,6 @@ class Panels(QWidget):
         self.side = SidePanel(settings, self._main)
         self.splitter = _splitter()
         self._graphs_pane, self._lists_pane = QWidget(), QWidget()
-        self._column, self._lists = QVBoxLayout(self._main), QHBoxLayout(self._lists_pane)
         self._is_wide: bool | None = None
         self._build()
         self._connect_signals()
@@ -320,31 +320,18 @@ class Panels(QWidget):
         for key, page in (("why", self.why), ("node", self.node), ("inspector", self.inspector), ("demo", self.demo)):
             self.side.add(key, page)
         self.header.add_demo_buttons(self.faults, self.demo.leader)
-        column = self._column
-        column.setContentsMargins(0, 6, 0, 0)
-        column.setSpacing(0)
-        column.addWidget(self.nodes)
-        column.addSpacing(4)
-        graphs = QVBoxLayout(self._graphs_pane)
-        graphs.setContentsMargins(MARGIN, 0, MARGIN, 0)
-        graphs.setSpacing(0)
-        graphs.addWidget(self.charts)
-        graphs.addStretch()
-        self._lists.setContentsMargins(0, 0, 0, 0)
+        self._graphs_pane.setLayout(vbox(self.charts, None, margins=(MARGIN, 0, MARGIN, 0)))
         rows = _splitter()
         rows.addWidget(self.timeline)
         rows.addWidget(self.warnings)
-        self._lists.addWidget(rows, 1)
-        self._lists.addWidget(self.graph_list)
-        self._lists.setSpacing(0)
+        self._lists = hbox(rows, self.graph_list, gap=0, grows=rows)
+        self._lists_pane.setLayout(self._lists)
         for pane in (self._graphs_pane, self._lists_pane):
             pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter
             self.splitter.addWidget(pane)
         self._arrange(is_wide=False)
-        column.addWidget(self.splitter, 1)
-        row = QHBoxLayout(self)
-        row.setContentsMargins(0, 0, 0, 0)
-        row.addWidget(self.side.splitter)
+        self._main.setLayout(vbox(self.nodes, self.splitter, gap=4, margins=(0, 6, 0, 0), grows=self.splitter))
+        self.setLayout(hbox(self.side.splitter))
 
     def _connect_signals(self) -> None:
         view = self._view

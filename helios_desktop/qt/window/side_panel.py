@@ -4,11 +4,12 @@ from typing import Final
 
 from PySide6.QtCore import QSettings, Qt, Signal
 from PySide6.QtGui import QFont, QHideEvent
-from PySide6.QtWidgets import QApplication, QFrame, QHBoxLayout, QSplitter, QStackedWidget, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QApplication, QFrame, QSplitter, QStackedWidget, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
 from helios_desktop.qt.window.demo_panel import DemoPanel
@@ -121,15 +122,9 @@ class SidePanel(QFrame):
         self.setAccessibleName("Details")
         self.close_.setAccessibleName("Close")
         self.close_.clicked.connect(self.close_page)
-        head = QHBoxLayout()
-        head.setContentsMargins(MARGIN, 18, MARGIN - PADDING, 0)
-        head.addWidget(self.title, 1)
-        head.addWidget(self.close_, 0, Qt.AlignmentFlag.AlignTop)
-        column = QVBoxLayout(self)
-        column.setContentsMargins(0, 0, 0, 0)
-        column.setSpacing(0)
-        column.addLayout(head)
-        column.addWidget(self._stack, 1)
+        head = hbox(self.title, self.close_, gap=0, margins=(MARGIN, 18, MARGIN - PADDING, 0), grows=self.title)
+        head.setAlignment(self.close_, Qt.AlignmentFlag.AlignTop)
+        self.setLayout(vbox(head, self._stack, grows=self._stack))
         self.splitter.addWidget(self._beside)
         self.splitter.addWidget(self)
         self.splitter.setStretchFactor(0, 1)

@@ -2,12 +2,13 @@
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QStandardItem, QStandardItemModel
-from PySide6.QtWidgets import QHeaderView, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QHeaderView, QWidget
 
 from helios_desktop.core.model.formatting import clock_style, row_time_text
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.dialogs import DialogTable
 from helios_desktop.qt.widgets.labels import make_label, plain_tip
 
@@ -28,10 +29,8 @@ class WarningsTable(QWidget):
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         header.setSectionResizeMode(len(WARNING_COLUMNS) - 1, QHeaderView.ResizeMode.Stretch)
         self.table.verticalHeader().setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
-        column = QVBoxLayout(self)
-        column.setContentsMargins(MARGIN, 0, MARGIN, 0)
-        column.addWidget(make_label(WARNINGS_TITLE, kind="heading"))
-        column.addWidget(self.table)
+        title = make_label(WARNINGS_TITLE, kind="heading")
+        self.setLayout(vbox(title, self.table, gap=6, margins=(MARGIN, 0, MARGIN, 0)))
         self.hide()
         view.source_changed.connect(self._fill)
         view.appearance_changed.connect(self._fill)
