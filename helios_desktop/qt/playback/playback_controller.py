@@ -1,25 +1,36 @@
 """Adds bookmarks, and opens and saves recordings."""
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Final
 
+from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QDialog, QWidget
 
-from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
+from helios_desktop.core.model.formatting import zone_of
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.playback.notes_controller import NotesController
-from helios_desktop.qt.playback.saving_dialogs import Range, SaveController
+from helios_desktop.qt.playback.saving_dialogs import (
+    RECORDING,
+    REPORT,
+    FileKind,
+    Range,
+    SaveDialog,
+    save_recording,
+    save_report,
+    time_span_options,
+)
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
-from helios_desktop.qt.widgets.writing_dialog import default_folder
+from helios_desktop.qt.widgets.writing_dialog import default_folder, default_path
 
 _FILTERS: Final = (
     f"Recordings and logs (*{RECORDING_SUFFIX} *.log *.log.* *.txt *.gz *.tgz *.xz *.tar *.zip)",
@@ -60,7 +71,6 @@ class PlaybackController:
         self.notes_controller = NotesController(
             window, tasks, view, show_error=show_error, changed=view.notes_changed.emit, go=self.go_to_note
         )
-        self.saving = SaveController(window, tasks, view, show_error, self._remember)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings and bookmarks."""
@@ -76,7 +86,7 @@ class PlaybackController:
             Action(
                 "recording.save",
                 "Sa&ve a recording…",
-                lambda: self._write(self.saving.save_recording),
+                partial(self._ask_to_save, RECORDING),
                 MenuSection.RECORDINGS,
                 "Ctrl+S",
                 needs=needs_history,
@@ -85,7 +95,7 @@ class PlaybackController:
             Action(
                 "recording.report",
                 "&Incident report…",
-                lambda: self._write(self.saving.write_report),
+                partial(self._ask_to_save, REPORT),
                 MenuSection.RECORDINGS,
                 needs=needs_history,
                 synonyms="postmortem html export",
@@ -157,10 +167,30 @@ class PlaybackController:
         is_selected = self._graphs.range.selected is not None and self._view.navigator.incident is None
         return self._graphs.visible_ns() if is_selected else None
 
-    def _write(self, open_dialog: Callable[[Range | None, Range | None, IncidentDescription | None], object]) -> None:
-        shown = None if self._graphs.range.selected else self._graphs.visible_ns()
-        open_dialog(self._selected_range, shown, self._view.description)
+    def _ask_to_save(self, kind: FileKind) -> None:
+        view, source = self._view, self._view.source
+        if source is None or source.recording_path is None:
+            self._show_error("Nothing to save: nothing is recorded for this cluster.")
+            return
+        choices = time_span_options(
+            view.end_ns,
+            self._selected_range,
+            None if self._graphs.range.selected else self._graphs.visible_ns(),
+            view.times,
+            is_opened=view.live is None,
+            description=view.description,
+        )
+        if kind is RECORDING:
+            write = partial(save_recording, source.recording_path)
+        else:
+            write = partial(save_report, zone_of(view.times), view.description, source.recording_path)
+        dialog = SaveDialog(kind, choices, default_path(source, kind.suffix), write, self._tasks, self._window)
+        dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+        if kind is RECORDING:
+            dialog.written.connect(self._remember)
+        dialog.written.connect(view.file_written)
+        dialog.open()
 
-    def _remember(self, path: Path) -> None:
+    def _remember(self, _message: str, path: Path) -> None:
         self._last_folder = str(path.parent)
         self._saved(path)

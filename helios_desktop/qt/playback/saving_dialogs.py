@@ -1,19 +1,17 @@
 """Saves a part of the recording as a file, or as an incident report."""
 
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
-from helios_desktop.core.journal.files import CancelledError, RecordingError
-from helios_desktop.core.journal.manifest import Manifest
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import (
     TimeStyle,
@@ -22,19 +20,16 @@ from helios_desktop.core.model.formatting import (
     date_time_text,
     size_text,
     zone_label,
-    zone_of,
 )
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.saving import Creator, save
-from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
-from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
-from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, default_path, radio_rows
+from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, radio_rows
 
 BoundsNs = tuple[EpochNs | None, EpochNs | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""
@@ -72,7 +67,18 @@ class FileKind:
     suffix: str
 
 
-WriteSpan = Callable[[BoundsNs, Path, Progress, IsCancelled], Awaitable[str]]
+RECORDING: Final = FileKind(
+    "Save a recording",
+    "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
+    RECORDING_SUFFIX,
+)
+REPORT: Final = FileKind(
+    "Incident report",
+    "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
+    ".html",
+)
+
+WriteSpan = Callable[[BoundsNs, Path, Progress, IsCancelled], str]
 """Writes the file for a time range, like a `Write`."""
 
 
@@ -83,7 +89,7 @@ class SaveDialog(WritingDialog):
         kind: The texts of the dialog.
         choices: The time ranges, of which one must be the default.
         path: The suggested file.
-        write: Writes the chosen range, and returns the sentence to show. It raises `WritingError` on failure.
+        write: Writes the chosen range, and returns the sentence to show.
         tasks: Runs the writing.
         parent: A widget of the window that the dialog belongs to.
     """
@@ -123,107 +129,8 @@ class SaveDialog(WritingDialog):
         self.lay_out(form, choices=tuple(self.spans.buttons()))
 
 
-REPORT_SUFFIX: Final = ".html"
 Range = tuple[EpochNs, EpochNs]
 _MINUTE_NS: Final = 60 * NS
-
-_WriteFrom = Callable[[Path, BoundsNs, Path, Progress, IsCancelled], Awaitable[str]]
-"""Creates a file from the recording."""
-
-
-class SaveController:
-    """Opens the dialogs that save a recording or an incident report.
-
-    Args:
-        window: The parent of the dialogs.
-        tasks: Runs the writing.
-        view: Supplies the journal or recording to save from.
-        show_error: Called with a sentence if there is nothing to save.
-        saved: Called with the path of each new recording.
-    """
-
-    def __init__(
-        self,
-        window: QWidget,
-        tasks: Tasks,
-        view: ViewContext,
-        show_error: Callable[[str], None],
-        saved: Callable[[Path], None],
-    ) -> None:
-        self._window = window
-        self._tasks = tasks
-        self._view = view
-        self._show_error = show_error
-        self._saved = saved
-
-    def save_recording(
-        self, selected: Range | None, view: Range | None, description: IncidentDescription | None
-    ) -> SaveDialog | None:
-        """Open and return the dialog that saves a recording. If nothing is recorded, show an error and return None.
-
-        Args:
-            selected: Start and end of the user's selection, to offer as the default; or None.
-            view: Start and end of the graphs' visible range, to offer too; or None.
-            description: The shown incident, whose period is offered first; or None.
-        """
-        kind = FileKind(
-            "Save a recording",
-            "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
-            RECORDING_SUFFIX,
-        )
-        return self._open(kind, self._save, selected, view, description)
-
-    def write_report(
-        self, selected: Range | None, view: Range | None, description: IncidentDescription | None
-    ) -> SaveDialog | None:
-        """Open and return the dialog that writes a report. If nothing is recorded, show an error and return None.
-
-        Args:
-            selected: Start and end of the user's selection, to offer as the default; or None.
-            view: Start and end of the graphs' visible range, to offer too; or None.
-            description: The shown incident, whose period is offered first; or None.
-        """
-        kind = FileKind(
-            "Incident report",
-            "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
-            REPORT_SUFFIX,
-        )
-        return self._open(kind, partial(_report, zone_of(self._view.times), description), selected, view, description)
-
-    async def _save(
-        self, source: Path, span: BoundsNs, path: Path, progress: Progress, is_cancelled: IsCancelled
-    ) -> str:
-        message = await _save(source, span, path, progress, is_cancelled)
-        self._saved(path)
-        return message
-
-    def _open(
-        self,
-        kind: FileKind,
-        write_from: _WriteFrom,
-        selected: Range | None,
-        view: Range | None,
-        description: IncidentDescription | None,
-    ) -> SaveDialog | None:
-        source = self._view.source
-        recording_path = None if source is None else source.recording_path
-        if source is None or recording_path is None:
-            self._show_error("Nothing to save: nothing is recorded for this cluster.")
-            return None
-        choices = time_span_options(
-            self._view.end_ns,
-            selected,
-            view,
-            self._view.times,
-            is_opened=self._view.live is None,
-            description=description,
-        )
-        path, write = default_path(source, kind.suffix), partial(write_from, recording_path)
-        dialog = SaveDialog(kind, choices, path, write, self._tasks, self._window)
-        dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        dialog.written.connect(self._view.file_written)
-        dialog.open()
-        return dialog
 
 
 def time_span_options(
@@ -267,32 +174,24 @@ def time_span_options(
     return tuple(found)
 
 
-async def _save(source: Path, span: BoundsNs, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
-    def work(report_progress: Progress, should_stop: IsCancelled) -> tuple[Manifest, int]:
-        if path.resolve() == source.resolve():
-            raise WritingError("This is the open recording. Choose another name.")
-        creator = Creator(program_version(), time.time_ns())
-        manifest = save(
-            source,
-            path,
-            creator,
-            since_ns=span[0],
-            until_ns=span[1],
-            progress=report_progress,
-            is_cancelled=should_stop,
-        )
-        return manifest, path.stat().st_size
-
-    try:
-        manifest, size = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
-    except CancelledError:
-        raise WritingError("Cancelled; no file was written.", is_cancelled=True) from None
-    except RecordingError as error:
-        raise WritingError(str(error)) from error
-    return f"Saved {count_text(manifest.events, 'event')} to {path} ({size_text(size)})."
+def save_recording(source: Path, span: BoundsNs, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
+    """Save a part of the journal or recording `source`. The other arguments and the result are a `WriteSpan`'s."""
+    if path.resolve() == source.resolve():
+        raise RecordingError("This is the open recording. Choose another name.")
+    creator = Creator(program_version(), time.time_ns())
+    manifest = save(
+        source,
+        path,
+        creator,
+        since_ns=span[0],
+        until_ns=span[1],
+        progress=progress,
+        is_cancelled=is_cancelled,
+    )
+    return f"Saved {count_text(manifest.events, 'event')} to {path} ({size_text(path.stat().st_size)})."
 
 
-async def _report(
+def save_report(
     zone: tzinfo | None,
     description: IncidentDescription | None,
     source: Path,
@@ -301,27 +200,30 @@ async def _report(
     progress: Progress,
     is_cancelled: IsCancelled,
 ) -> str:
-    def work(report_progress: Progress, should_stop: IsCancelled) -> None:
-        # The report module is slow to import, and rarely needed.
-        from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
+    """Write an incident report, and return the sentence to show.
 
-        write_report(
-            path,
-            source,
-            zone=zone,
-            progress=report_progress,
-            is_cancelled=should_stop,
-            since_ns=span[0],
-            until_ns=span[1],
-            about=description.incident.key if description is not None and span == description.range_ns else None,
-        )
+    Args:
+        zone: The time zone of the report; None for the local one.
+        description: The shown incident, if any. The report is about this incident if `span` is the range around it.
+        source: The journal or recording to read.
+        span: The time range that the report covers.
+        path: The HTML file to write.
+        progress: Called with the progress, from 0 to 1.
+        is_cancelled: Returns True if the writing should stop.
+    """
+    # The report module is slow to import, and rarely needed.
+    from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
 
-    try:
-        await run_with_progress(work, progress=progress, should_stop=is_cancelled)
-    except ExportCancelled as error:
-        raise WritingError(str(error), is_cancelled=True) from None
-    except (ExportError, RecordingError) as error:
-        raise WritingError(str(error)) from error
+    write_report(
+        path,
+        source,
+        zone=zone,
+        progress=progress,
+        is_cancelled=is_cancelled,
+        since_ns=span[0],
+        until_ns=span[1],
+        about=description.incident.key if description is not None and span == description.range_ns else None,
+    )
     return f"Report saved to {path}."
 
 

@@ -1,14 +1,13 @@
 """The export dialog: which rows, in which format, and the first rows of the file."""
 
-import asyncio
 import csv
 import dataclasses
 import time
-from collections.abc import Coroutine, Sequence
+from collections.abc import Sequence
 from datetime import UTC, tzinfo
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication
@@ -17,7 +16,6 @@ from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, KeptTimeline, source_of
 from helios_desktop.core.export.events_file import (
-    Exported,
     ExportRequest,
     count_rows,
     first_lines,
@@ -27,9 +25,9 @@ from helios_desktop.core.export.events_file import (
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
-from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress, in_thread, run_with_progress
+from helios_desktop.core.system.atomic_file import ExportError
+from helios_desktop.core.system.tasks import LatestTask, Tasks
+from helios_desktop.core.system.threads import IsCancelled, Progress, in_thread
 from helios_desktop.core.timeline.filter_text import filter_text
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind
 from helios_desktop.qt.view import ViewContext
@@ -41,7 +39,6 @@ from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.writing_dialog import (
     Write,
     WritingDialog,
-    WritingError,
     default_path,
     radio_rows,
 )
@@ -80,7 +77,7 @@ class ExportDialog(WritingDialog):
         self._clicked = file_format  # for a name whose suffix stands for no format
         self._kept = KeptTimeline()
         self._source = dataclasses.replace(source_of(shown), kept=self._kept)
-        self._running: dict[str, asyncio.Task[None]] = {}
+        self._counting, self._previewing, self._copying = LatestTask(tasks), LatestTask(tasks), LatestTask(tasks)
         self._counts: dict[Query, int] = {}
         self._row_size, self._previewed = 0.0, 0
         timeless = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
@@ -99,12 +96,12 @@ class ExportDialog(WritingDialog):
         self.written.connect(self._remember)
         self._build(view)
         self._changed()
-        self._run("count", self._count())
+        self._counting.start(self._count())
 
     def done(self, result: int) -> None:
         """Cancel any counting and reading, and close the dialog with `result`, a `QDialog.DialogCode`."""
-        for task in self._running.values():
-            self._tasks.cancel(task)
+        for task in (self._counting, self._previewing, self._copying):
+            task.cancel()
         self._kept.close()
         super().done(result)
 
@@ -142,13 +139,6 @@ class ExportDialog(WritingDialog):
 
     # Background work
 
-    def _run(self, name: str, work: Coroutine[Any, Any, None]) -> None:
-        """Start a task, and cancel the previous one with this name."""
-        before = self._running.get(name)
-        if before is not None:
-            self._tasks.cancel(before)
-        self._running[name] = self._tasks.start(work)
-
     async def _count(self) -> None:
         try:
             counts = await in_thread(partial(count_rows, self._source, self._queries))
@@ -165,7 +155,7 @@ class ExportDialog(WritingDialog):
         self.copy.setEnabled(False)
         self._row_size = 0.0
         self._show_size()
-        self._run("preview", self._preview(self._request()))
+        self._previewing.start(self._preview(self._request()))
 
     async def _preview(self, request: ExportRequest) -> None:
         try:
@@ -211,7 +201,7 @@ class ExportDialog(WritingDialog):
         self.size_note.setText(f"{count_text(count, 'row')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:
-        self._run("copy", self._copy_lines(self._request()))
+        self._copying.start(self._copy_lines(self._request()))
 
     async def _copy_lines(self, request: ExportRequest) -> None:
         try:
@@ -299,16 +289,10 @@ def _as_table(lines: Sequence[str]) -> str:
     )
 
 
-async def _export(
+def _export(
     source: EventSource, request: ExportRequest, path: Path, progress: Progress, is_cancelled: IsCancelled
 ) -> str:
-    def work(report: Progress, should_stop: IsCancelled) -> Exported:
-        return write_export(path, source, request, progress=report, is_cancelled=should_stop)
-
-    try:
-        exported = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
-    except ExportError as error:
-        raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
+    exported = write_export(path, source, request, progress=progress, is_cancelled=is_cancelled)
     rows = count_text(exported.count, "row" if request.format.has_rows else "raw message")
     done = f"Exported {rows} to {path}"
     return f"{done}. {exported.warning}" if exported.warning else done

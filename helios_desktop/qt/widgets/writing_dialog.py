@@ -1,7 +1,8 @@
 """A dialog that writes a file in the background, and shows the progress, or why it failed."""
 
 import re
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -19,10 +20,12 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import make_button
@@ -32,24 +35,11 @@ from helios_desktop.qt.widgets.labels import make_note, show_kind
 _PROGRESS_STEPS: Final = 1_000
 _NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")
 
-Write = Callable[[Path, Progress, IsCancelled], Awaitable[str]]
-"""Writes the file, reports its progress, and checks whether it was cancelled. Returns the sentence to show.
+Write = Callable[[Path, Progress, IsCancelled], str]
+"""Writes the file in a thread, reports its progress, and checks whether it was cancelled. Returns the sentence to show.
 
-Raises `WritingError` with a sentence.
+Raises `ExportError` or `RecordingError` with a sentence, or `CancelledError`.
 """
-
-
-class WritingError(Exception):
-    """No file was written.
-
-    Args:
-        message: A sentence for the user, such as "This is the open recording. Choose another name."
-        is_cancelled: The user cancelled, so the message is not shown as an error.
-    """
-
-    def __init__(self, message: str, *, is_cancelled: bool = False) -> None:
-        super().__init__(message)
-        self.is_cancelled = is_cancelled
 
 
 class WritingDialog(ModalDialog):
@@ -160,12 +150,15 @@ class WritingDialog(ModalDialog):
     async def _write(self, path: Path, write: Write) -> None:
         message, kind = "No file was written.", "problem"
         try:
-            message, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
-        except WritingError as error:
-            message, kind = str(error), "dim" if error.is_cancelled else "problem"
-            if self._is_cancelled and not error.is_cancelled:  # reading the recording was interrupted
-                message, kind = "Cancelled; no file was written.", "dim"
+            work = partial(write, path)
+            message = await run_with_progress(
+                work, progress=self._show_progress, should_stop=lambda: self._is_cancelled
+            )
+        except (CancelledError, ExportError, RecordingError) as error:
+            # Cancelling also interrupts the reading of the recording, which then fails with any of these errors.
+            message, kind = (str(ExportCancelled()), "dim") if self._is_cancelled else (str(error), "problem")
         else:
+            kind = "dim"
             self.written.emit(message, path)
             self.accept()
         finally:

@@ -79,8 +79,8 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
     window.view.navigator.select_time(replay.first_ns)
-    dialog = window.playback_controller.saving.save_recording(None, None, None)
-    assert dialog is not None
+    window.commands["recording.save"].trigger()
+    (dialog,) = window.findChildren(SaveDialog)
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
     assert untils == {"until 2024-01-15 10:31:00 UTC"}
     dialog.reject()
