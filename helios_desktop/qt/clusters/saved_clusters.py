@@ -236,7 +236,7 @@ class SavedClusterRow(RowButton):
         show_kind(self, "selected" if is_selected else "")
         self._name.display(saved_cluster.name or gateways_text(saved_cluster), measures.title)
         if saved_cluster.colour:
-            self._badge.show_text(word, *environment_colours(theme, word, saved_cluster.colour))
+            self._badge.show_text(word, *environment_colours(saved_cluster.colour))
         else:
             self._badge.show_text(word, theme.mark if is_production(word) else None, theme.text)
         self._mark.display(self._symbol, muted)

@@ -28,7 +28,13 @@ from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.dialogs import MEDIUM, Index
 from helios_desktop.qt.widgets.labels import make_label, show_text
-from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_background, draw_environment, draw_text, draw_text_before
+from helios_desktop.qt.widgets.painting import (
+    SEMIBOLD,
+    draw_background,
+    draw_environment,
+    draw_text,
+    measure_text,
+)
 
 _MAX_ROWS: Final = 14
 _PAGE: Final = 10
@@ -138,22 +144,22 @@ class PaletteDelegate(QStyledItemDelegate):
         theme, entry, room = self.theme, self._model.entry(index.row()), QRectF(option.rect)
         middle = room.center().y()
         if entry is None:
-            draw_text(painter, QPointF(room.left() + 20, middle + 2), str(index.data()), theme.text_secondary)
+            draw_text(painter, room.left() + 20, middle + 2, str(index.data()), theme.text_secondary)
             return
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
             draw_background(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
         muted = theme.text_secondary if is_current else theme.text_tertiary
         hint = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
-        right = draw_text_before(painter, QPointF(room.right() - 20, middle), hint, muted) - 12
+        hint_left = room.right() - 20 - measure_text(hint)
+        draw_text(painter, hint_left, middle, hint, muted)
+        right = hint_left - 12
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
         draw_symbol(painter, symbol, QPointF(room.left() + 28, middle), colour)
         text_colour = muted if entry.disabled_reason else theme.text
         left = room.left() + 44
-        left = _draw_marked(
-            painter, QPointF(left, middle), entry.title, self._model.letters(index.row()), text_colour, right
-        )
+        left = _draw_marked(painter, left, middle, entry.title, self._model.letters(index.row()), text_colour, right)
         if entry.label:
             left = draw_environment(painter, QPointF(left + 8, middle), entry.label, theme)
         detail = entry.disabled_reason or entry.detail
@@ -162,22 +168,20 @@ class PaletteDelegate(QStyledItemDelegate):
         if not (found or in_title or entry.disabled_reason) and _beginnings(entry.synonyms, self._model.words):
             detail = f"also: {entry.synonyms}"
             found = _beginnings(detail, self._model.words)
-        _draw_marked(painter, QPointF(left + 8, middle), detail, found, theme.text_secondary, right)
+        _draw_marked(painter, left + 8, middle, detail, found, theme.text_secondary, right)
 
 
 def _draw_marked(
-    painter: QPainter, at: QPointF, text: str, bold: frozenset[int], text_colour: QColor, right: float
+    painter: QPainter, left: float, middle: float, text: str, bold: frozenset[int], text_colour: QColor, right: float
 ) -> float:
     """Write a line with some bold letters until `right`. Return where it ends."""
-    left, begin = at.x(), 0
+    begin = 0
     for end in range(1, len(text) + 1):
         if end == len(text) or (end in bold) is not (begin in bold):
             if left >= right:
                 return left
             weight = SEMIBOLD if begin in bold else SEMIBOLD.Normal
-            left = draw_text(
-                painter, QPointF(left, at.y()), text[begin:end], text_colour, weight=weight, width=right - left
-            )
+            left = draw_text(painter, left, middle, text[begin:end], text_colour, weight=weight, width=right - left)
             begin = end
     return left
 

@@ -41,7 +41,6 @@ from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusua
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend_table import table_px
-from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.placed_graph import (
     AXIS_PX,
     FIRST_GRAPH_PX,
@@ -63,7 +62,7 @@ from helios_desktop.qt.graphs.time_flags import TimeFlag, time_flags
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import Measures, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.painting import measure_text
+from helios_desktop.qt.widgets.painting import draw_text, measure_text
 from helios_desktop.qt.wording.placeholders import graph_placeholder
 
 if TYPE_CHECKING:

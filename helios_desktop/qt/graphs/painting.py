@@ -1,12 +1,10 @@
-"""Lines, areas and texts on the time axis that stay sharp on every screen."""
+"""Lines and areas on the time axis that stay sharp on every screen."""
 
 import math
 from typing import Final
 
 from PySide6.QtCore import QLineF, QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen
-
-from helios_desktop.qt.style.theme import ui_font
+from PySide6.QtGui import QColor, QPainter, QPen
 
 _HATCH_PX: Final = 6
 
@@ -39,38 +37,3 @@ def draw_hatch(painter: QPainter, area: QRectF, colour: QColor) -> None:
     lefts = [first - area.height() + number * _HATCH_PX for number in range(count + 1)]
     painter.drawLines([QLineF(left, area.bottom(), left + area.height(), area.top()) for left in lefts])
     painter.restore()
-
-
-def draw_text(
-    painter: QPainter,
-    x: float,
-    middle: float,
-    text: str,
-    colour: QColor,
-    px: int,
-    *,
-    weight: QFont.Weight = QFont.Weight.Normal,
-    max_width: float = math.inf,
-) -> float:
-    """Draw one line of text, and return its width in pixels.
-
-    Args:
-        painter: Its font and pen are changed.
-        x: The left end of the text.
-        middle: The y of the centre of the text.
-        text: Plain text.
-        colour: The colour of the text.
-        px: The font size, as for `ui_font`.
-        weight: The font weight.
-        max_width: A wider text ends with an ellipsis.
-    """
-    font = ui_font(px, weight)
-    metrics = QFontMetricsF(font)
-    width = metrics.horizontalAdvance(text)
-    if width > max_width:
-        text = metrics.elidedText(text, Qt.TextElideMode.ElideRight, max_width)
-        width = metrics.horizontalAdvance(text)
-    painter.setFont(font)
-    painter.setPen(colour)
-    painter.drawText(QRectF(x, middle - 2 * px, width + 2, 4 * px), Qt.AlignmentFlag.AlignVCenter, text)
-    return width

@@ -4,9 +4,9 @@ from PySide6.QtCore import QPoint, QRect, QSize, Qt
 from PySide6.QtGui import QImage, QPainter, QRegion
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.placed_graph import AXIS_PX, GAP_PX, PlacedGraph
 from helios_desktop.qt.graphs.stack import GraphStack
+from helios_desktop.qt.widgets.painting import draw_text
 
 
 def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: str) -> QImage:

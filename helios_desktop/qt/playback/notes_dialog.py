@@ -1,11 +1,10 @@
 """The list of bookmarks and notes, in which the user can open, edit and remove them."""
 
 from collections.abc import Mapping, Sequence
-from enum import IntEnum
 from typing import Any, Final
 
 from PySide6.QtCore import Qt, Signal
-from PySide6.QtGui import QKeySequence, QShortcut
+from PySide6.QtGui import QKeySequence, QShortcut, QStandardItem, QStandardItemModel
 from PySide6.QtWidgets import QHeaderView, QWidget
 
 from helios_desktop.core.journal.notes import Note
@@ -14,27 +13,17 @@ from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import Dialog, DialogTable
 from helios_desktop.qt.widgets.labels import make_note, plain_tip, show_text
-from helios_desktop.qt.widgets.table_model import TableModel
 
 _HEIGHT_PX: Final = 480
 
 
-class NoteColumn(IntEnum):
-    """The columns of the table of notes, from left to right.
-
-    `WHAT` shows what the note refers to: an event, a time range or a single time.
-    """
-
-    TIME = 0
-    TEXT = 1
-    WHAT = 2
-
-
-class NotesModel(TableModel[Note]):
+class NotesModel(QStandardItemModel):
     """The notes, ordered by time."""
 
     def __init__(self) -> None:
-        super().__init__("Time", "Note", "Subject")
+        super().__init__()
+        self.setHorizontalHeaderLabels(["Time", "Note", "Subject"])
+        self.rows: Sequence[Note] = ()
         self._summaries: dict[int, str] = {}
         self._style = TimeStyle.UTC
 
@@ -47,33 +36,19 @@ class NotesModel(TableModel[Note]):
             style: The time format. Relative times are shown as clock times.
         """
         style = clock_style(style)
-        if (list(notes), summaries, style) != (self.rows, self._summaries, self._style):
-            self._summaries, self._style = summaries, style
-            self.titles[NoteColumn.TIME] = f"Time {zone_label(style, notes[0].at_ns) if notes else ''}".rstrip()
-            self.set_rows(list(notes))
-
-    def cell(self, note: Note, column: int, role: int) -> Any:
-        """Return the text, tool tip or accessible description of `note` in a `NoteColumn`; None for other Qt roles."""
-        match role:
-            case Qt.ItemDataRole.DisplayRole:
-                return self._text(note, NoteColumn(column))
-            case Qt.ItemDataRole.ToolTipRole if column == NoteColumn.TIME:
-                return date_time_text(note.at_ns, self._style, digits=9, with_zone=True)
-            case Qt.ItemDataRole.ToolTipRole:
-                return plain_tip(self._text(note, NoteColumn(column)))
-            case Qt.ItemDataRole.AccessibleDescriptionRole:
-                return note.text
-            case _:
-                return None
-
-    def _text(self, note: Note, column: NoteColumn) -> str:
-        match column:
-            case NoteColumn.TIME:
-                return date_time_text(note.at_ns, self._style)
-            case NoteColumn.TEXT:
-                return note.text.replace("\n", " ⏎ ") or "(bookmark)"
-            case NoteColumn.WHAT:
-                return note_about(note, self._summaries, self._style)
+        if (list(notes), summaries, style) == (self.rows, self._summaries, self._style):
+            return
+        self.setRowCount(0)
+        self.rows, self._summaries, self._style = list(notes), summaries, style
+        self.horizontalHeaderItem(0).setText(f"Time {zone_label(style, notes[0].at_ns)}" if notes else "Time")
+        for note in notes:
+            texts = note.text.replace("\n", " ⏎ ") or "(bookmark)", note_about(note, summaries, style)
+            items = [QStandardItem(text) for text in (date_time_text(note.at_ns, style), *texts)]
+            for item in items:
+                item.setToolTip(plain_tip(item.text()))
+                item.setAccessibleDescription(note.text)
+            items[0].setToolTip(date_time_text(note.at_ns, style, digits=9, with_zone=True))
+            self.appendRow(items)
 
 
 class NotesDialog(Dialog):
@@ -115,7 +90,8 @@ class NotesDialog(Dialog):
         self._show_selected()
 
     def _selected(self) -> Note | None:
-        return self.model.row_at(self.table.currentIndex())
+        index = self.table.currentIndex()
+        return self.model.rows[index.row()] if index.isValid() else None
 
     def _show_selected(self) -> None:
         note = self._selected()
@@ -137,9 +113,9 @@ class NotesDialog(Dialog):
 
     def _build(self) -> None:
         header = self.table.horizontalHeader()
-        header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
-        for column in (NoteColumn.TEXT, NoteColumn.WHAT):
-            header.setSectionResizeMode(column, QHeaderView.ResizeMode.Stretch)
+        header.setDefaultAlignment(Qt.AlignmentFlag.AlignLeft | Qt.AlignmentFlag.AlignVCenter)
+        header.setSectionResizeMode(QHeaderView.ResizeMode.Stretch)
+        header.setSectionResizeMode(0, QHeaderView.ResizeMode.ResizeToContents)
         self.body.setSpacing(PAD)
         self.body.addWidget(self.table, 1)
         self.body.addWidget(self.whole)

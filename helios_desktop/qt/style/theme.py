@@ -24,16 +24,16 @@ MONO_FAMILY: Final = "JetBrains Mono"
 LEVEL_GLYPHS: Final = {Health.HEALTHY: "●", Health.DEGRADED: "▲", Health.CRITICAL: "✕", Health.UNKNOWN: "◌"}
 
 BADGES: Final = {
-    "crimson": ("#b3163f", "#e84a6f"),
-    "orange": ("#c2570c", "#e8843c"),
-    "yellow": ("#e3b505", "#f0ca3e"),
-    "green": ("#2f7d32", "#63b366"),
-    "teal": ("#0b6e74", "#3fb0b4"),
-    "blue": ("#1f5fbf", "#6b9be8"),
-    "violet": ("#5b4bb7", "#8f80ea"),
-    "grey": ("#4a5a6e", "#8799af"),
+    "crimson": "#b3163f",
+    "orange": "#c2570c",
+    "yellow": "#e3b505",
+    "green": "#2f7d32",
+    "teal": "#0b6e74",
+    "blue": "#1f5fbf",
+    "violet": "#5b4bb7",
+    "grey": "#4a5a6e",
 }
-"""Backgrounds of labels such as PROD, in the light and in the dark theme. They differ from the colours of states."""
+"""Backgrounds of labels such as PROD that the user can choose. They differ from the colours of states."""
 TILE: Final = QColor("#16202c")
 """The background of the program's icon. It contrasts with a light panel, and with the colours of the dark theme."""
 _EQUAL_CONTRAST: Final = 0.179

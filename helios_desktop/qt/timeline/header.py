@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QPoint, QStringListModel, Qt, QTimer, Signal
 from PySide6.QtGui import QFocusEvent, QFont, QKeyEvent, QResizeEvent
-from PySide6.QtWidgets import QApplication, QCompleter, QMenu, QWidget
+from PySide6.QtWidgets import QApplication, QCompleter, QLineEdit, QMenu, QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import count_text
@@ -18,7 +18,6 @@ from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
-from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_font, show_kind, show_tip
 
 _TYPING_MS: Final = 120
@@ -28,10 +27,13 @@ _WORDS_FROM_PX: Final = 980
 """In less room, as beside the side panel, the chips need the place of the title and of the words beside symbols."""
 
 
-class _FilterField(SearchField):
-    """Reports when the focus leaves it, since it is hidden then if it is empty."""
+class _FilterField(QLineEdit):
+    """The field above the list. Escape clears it, or leaves it if it is empty. Down and Enter leave it."""
 
+    left = Signal()
+    """The user left the field with a key. The owner should focus the list."""
     blurred = Signal()
+    """The field has lost the focus. It is hidden then if it is empty."""
 
     def event(self, event: QEvent) -> bool:
         # On X11, Qt would take these shortcuts of the window for editing, as in Emacs.
@@ -49,6 +51,10 @@ class _FilterField(SearchField):
         popup = self.completer().popup()
         if popup and popup.isVisible() and popup.currentIndex().isValid() and event.text() == "\r":
             event.ignore()  # Enter takes the completion, and the focus stays
+        elif event.key() == Qt.Key.Key_Escape and self.text():
+            self.clear()
+        elif event.key() in (Qt.Key.Key_Escape, Qt.Key.Key_Down, Qt.Key.Key_Return, Qt.Key.Key_Enter):
+            self.left.emit()
         else:
             super().keyPressEvent(event)
 
@@ -212,7 +218,7 @@ class TimelineHeader(QWidget):
         menu.aboutToHide.connect(menu.deleteLater)
         for node in self._view.latest.nodes:
             menu.addAction(self._view.names.of(node).replace("&", "&&"), partial(self.choose_node, node))
-        _open_below(self.nodes, menu)
+        menu.popup(self.nodes.mapToGlobal(QPoint(0, self.nodes.height())))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the font size of the window, and the room."""
@@ -255,7 +261,3 @@ class TimelineHeader(QWidget):
         self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
-
-
-def _open_below(button: QWidget, menu: QMenu) -> None:
-    menu.popup(button.mapToGlobal(QPoint(0, button.height())))

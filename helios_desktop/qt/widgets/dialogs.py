@@ -224,7 +224,7 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
 
 
 class DialogTable(QTableView):
-    """A table of `model`, with `name` for screen readers. The dialog sets the widths of the columns."""
+    """A read-only table of `model`, with `name` for screen readers. The dialog sets the widths of the columns."""
 
     def __init__(self, model: QAbstractItemModel, name: str) -> None:
         super().__init__()
@@ -233,6 +233,7 @@ class DialogTable(QTableView):
         self.setProperty("kind", "ledger")
         self.setSelectionBehavior(QAbstractItemView.SelectionBehavior.SelectRows)
         self.setSelectionMode(QAbstractItemView.SelectionMode.SingleSelection)
+        self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
         self.setTabKeyNavigation(False)
         self.setShowGrid(False)
         self.setWordWrap(False)
@@ -245,7 +246,7 @@ class DialogTable(QTableView):
         rows = self.verticalHeader()
         rows.hide()
         rows.setDefaultSectionSize(self.fontMetrics().height() + GAP)
-        model.modelReset.connect(self._select_first)
+        model.rowsInserted.connect(self._select_first)
 
     def _select_first(self) -> None:
         """Select a row if none is: this is how the table shows that it has the focus."""

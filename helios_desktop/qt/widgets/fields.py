@@ -5,13 +5,12 @@ from functools import partial
 from typing import Final
 
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QIcon, QKeyEvent, QPainter, QPaintEvent, QPen, QPixmap
+from PySide6.QtGui import QColor, QFont, QFontMetricsF, QIcon, QPainter, QPaintEvent, QPen, QPixmap
 from PySide6.QtWidgets import (
     QButtonGroup,
     QCheckBox,
     QColorDialog,
     QFrame,
-    QLineEdit,
     QMenu,
     QPushButton,
     QSizePolicy,
@@ -23,7 +22,7 @@ from helios_desktop.qt.widgets.boxes import hbox
 
 _TRACK: Final = QSize(32, 20)
 _SWATCH_PX: Final = 12
-_COLOURS: Final = {"Default colour": ""} | {name.capitalize(): light for name, (light, _dark) in BADGES.items()}
+_COLOURS: Final = {"Default colour": ""} | {name.capitalize(): colour for name, colour in BADGES.items()}
 
 
 class Segments(QFrame):
@@ -104,8 +103,6 @@ class Switch(QCheckBox):
 class ColourButton(QToolButton):
     """A button with a menu of colours. `colour` is `#rrggbb`, or "" for the default."""
 
-    changed = Signal()
-
     def __init__(self) -> None:
         super().__init__()
         self.colour = ""
@@ -125,10 +122,9 @@ class ColourButton(QToolButton):
         self.setText(name)
         self.setIcon(_swatch(colour))
         self.setAccessibleName(f"Colour of the environment label: {name}")
-        self.changed.emit()
 
     def _ask(self) -> None:
-        dialog = QColorDialog(QColor(self.colour or BADGES["grey"][0]), self.window())
+        dialog = QColorDialog(QColor(self.colour or BADGES["grey"]), self.window())
         dialog.colorSelected.connect(lambda colour: self.show_colour(colour.name()))
         dialog.finished.connect(dialog.deleteLater)
         dialog.open()
@@ -140,19 +136,3 @@ def _swatch(colour: str) -> QIcon:
     pixmap = QPixmap(_SWATCH_PX, _SWATCH_PX)
     pixmap.fill(QColor(colour))
     return QIcon(pixmap)
-
-
-class SearchField(QLineEdit):
-    """A search field above a list. Escape clears it, or leaves it if it is empty. Down and Enter leave it."""
-
-    left = Signal()
-    """The user pressed Down or Enter, or Escape in the empty field. The owner should focus the list."""
-
-    def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Handle keys."""
-        if event.key() == Qt.Key.Key_Escape and self.text():
-            self.clear()
-        elif event.key() in (Qt.Key.Key_Escape, Qt.Key.Key_Down, Qt.Key.Key_Return, Qt.Key.Key_Enter):
-            self.left.emit()
-        else:
-            super().keyPressEvent(event)

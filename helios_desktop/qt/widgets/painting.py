@@ -1,4 +1,4 @@
-"""What painted widgets share: lines of text, labels, focus rings, simple graphs, and the environment of a cluster."""
+"""What painted widgets share: lines of text, labels, simple graphs, and the environment of a cluster."""
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
@@ -9,37 +9,31 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen, QPolygon
 
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS, SMALL
-from helios_desktop.qt.style.theme import BADGES, Theme, text_colour_on, ui_font
+from helios_desktop.qt.style.theme import Theme, text_colour_on, ui_font
 
 SEMIBOLD: Final = QFont.Weight.DemiBold
 MEDIUM: Final = QFont.Weight.Medium
-_ANY_WIDTH: Final = 100_000.0
 _LABEL_PX: Final = 18
 _LABEL_RADIUS: Final = 3
 _PRODUCTION: Final = ("PROD", "PRD", "LIVE")
-_ENVIRONMENT_COLOURS: Final = (
-    (("PREPROD", "PRE-PROD", "STAG", "UAT"), "violet"),
-    (_PRODUCTION, "crimson"),
-    (("DEV", "TEST", "LOCAL"), "teal"),
-    (("DEMO",), "grey"),
-)
-"""Prefixes of environment names, and their default colour."""
 
 
 def draw_text(
-    painter: QPainter | None,
-    at: QPointF,
+    painter: QPainter,
+    x: float,
+    middle: float,
     text: str,
     colour: QColor,
     px: int = BODY,
     weight: QFont.Weight = QFont.Weight.Normal,
-    width: float = _ANY_WIDTH,
+    width: float | None = None,
 ) -> float:
     """Draw one line of text.
 
     Args:
-        painter: None to measure only. Its font and pen are changed.
-        at: The left end of the line, at its vertical centre.
+        painter: Its font and pen are changed.
+        x: The left end of the line.
+        middle: The y of its centre.
         text: Plain text.
         colour: The colour of the text.
         px: The font size, as for `ui_font`.
@@ -51,18 +45,18 @@ def draw_text(
     """
     font = ui_font(px, weight)
     metrics = QFontMetricsF(font)
-    shown = text if width >= _ANY_WIDTH else metrics.elidedText(text, Qt.TextElideMode.ElideRight, width)
-    if painter is not None:
-        painter.setFont(font)
-        painter.setPen(colour)
-        painter.drawText(QRectF(at.x(), at.y() - px, _ANY_WIDTH, 2 * px), Qt.AlignmentFlag.AlignVCenter, shown)
-    return at.x() + metrics.horizontalAdvance(shown)
+    shown = text if width is None else metrics.elidedText(text, Qt.TextElideMode.ElideRight, width)
+    shown_px = metrics.horizontalAdvance(shown)
+    painter.setFont(font)
+    painter.setPen(colour)
+    painter.drawText(QRectF(x, middle - 2 * px, shown_px + 2, 4 * px), Qt.AlignmentFlag.AlignVCenter, shown)
+    return x + shown_px
 
 
 @lru_cache(maxsize=1_024)
 def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> float:
     """Return the width of `text` in the font `ui_font(px, weight)`, in pixels."""
-    return draw_text(None, QPointF(), text, QColor(), px, weight)
+    return QFontMetricsF(ui_font(px, weight)).horizontalAdvance(text)
 
 
 def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight = QFont.Weight.Normal) -> int:
@@ -88,44 +82,6 @@ def fit_name(names: ShortNames, name: str, px: int, width: float, weight: QFont.
         weight: The font weight.
     """
     return names.fit(name, lambda text: measure_text(text, px, weight) <= width)
-
-
-def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, px: int = BODY) -> float:
-    """Draw one right-aligned line of text, and return the x of its left end.
-
-    Args:
-        painter: Its font and pen are changed.
-        at: The right end of the line, at its vertical centre.
-        text: Plain text.
-        colour: The colour of the text.
-        px: The font size.
-    """
-    width = draw_text(None, QPointF(), text, colour, px)
-    draw_text(painter, QPointF(at.x() - width, at.y()), text, colour, px)
-    return at.x() - width
-
-
-def _draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill: QColor | None = None) -> float:
-    """Write a word like PROD on `fill`, or with a line around it. Return where it ends."""
-    if not text:
-        return at.x()
-    font = ui_font(SMALL, SEMIBOLD)
-    area = QRectF(at.x(), at.y() - _LABEL_PX / 2, QFontMetricsF(font).horizontalAdvance(text) + SMALL, _LABEL_PX)
-    painter.save()
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    if fill is None:
-        painter.setPen(QPen(colour, 1))
-        painter.setBrush(Qt.BrushStyle.NoBrush)
-        painter.drawRoundedRect(area.adjusted(0.5, 1.5, -0.5, -1.5), _LABEL_RADIUS, _LABEL_RADIUS)
-    else:
-        painter.setPen(Qt.PenStyle.NoPen)
-        painter.setBrush(fill)
-        painter.drawRoundedRect(area.adjusted(0, 1, 0, -1), _LABEL_RADIUS, _LABEL_RADIUS)
-    painter.setFont(font)
-    painter.setPen(colour)
-    painter.drawText(area, Qt.AlignmentFlag.AlignCenter, text)
-    painter.restore()
-    return area.right()
 
 
 def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: float = RADIUS) -> None:
@@ -184,26 +140,9 @@ def round_axis_top(value: float) -> float:
     return next((step * power for step in (1, 2, 4, 5, 10) if step * power >= value), 10 * power)
 
 
-def environment_colours(theme: Theme, word: str, colour: str = "") -> tuple[QColor, QColor]:
-    """Return the background of an environment label, and a text colour with enough contrast.
-
-    Args:
-        theme: Selects the light or the dark variant of a default colour.
-        word: The environment, such as PROD. Its prefix selects the default colour.
-        colour: The user's background colour as `#rrggbb`; "" for the default.
-    """
-    background = QColor(colour or _default_colour(theme, word))
-    return background, text_colour_on(background)
-
-
-def _default_colour(theme: Theme, word: str) -> str:
-    """Return the colour of an environment for which the user chose none."""
-    folded = word.strip().upper()
-    for prefixes, name in _ENVIRONMENT_COLOURS:
-        if folded.startswith(prefixes):
-            light, dark = BADGES[name]
-            return light if theme.name == "light" else dark
-    return theme.hairline.name()
+def environment_colours(colour: str) -> tuple[QColor, QColor]:
+    """Return the user's background of an environment label, given as `#rrggbb`, and a text colour with contrast."""
+    return QColor(colour), text_colour_on(QColor(colour))
 
 
 def is_production(environment: str) -> bool:
@@ -223,6 +162,19 @@ def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme) ->
     Returns:
         The x of the right end of the label.
     """
+    if not word:
+        return at.x()
+    area = QRectF(at.x(), at.y() - _LABEL_PX / 2, measure_text(word, SMALL, SEMIBOLD) + SMALL, _LABEL_PX)
+    painter.save()
+    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
     if is_production(word):
-        return _draw_label(painter, at, word, theme.text, theme.mark)
-    return _draw_label(painter, at, word, theme.text_secondary)
+        painter.setPen(theme.text)
+        draw_background(painter, area.adjusted(0, 1, 0, -1), theme.mark, _LABEL_RADIUS)
+    else:
+        painter.setPen(theme.text_secondary)
+        painter.setBrush(Qt.BrushStyle.NoBrush)
+        painter.drawRoundedRect(area.adjusted(0.5, 1.5, -0.5, -1.5), _LABEL_RADIUS, _LABEL_RADIUS)
+    painter.setFont(ui_font(SMALL, SEMIBOLD))
+    painter.drawText(area, Qt.AlignmentFlag.AlignCenter, word)
+    painter.restore()
+    return area.right()

@@ -219,7 +219,7 @@ class Header(QFrame):
         if not view.is_present:
             self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
         elif source.config.colour:
-            self.badge.show_text(environment, *environment_colours(view.theme, environment, source.config.colour))
+            self.badge.show_text(environment, *environment_colours(source.config.colour))
         elif is_production(environment):
             fill = view.theme.mark if band.button == view.theme.surface else band.button
             self.badge.show_text(environment, fill, band.text if band.fill != view.theme.background else band.emphasis)

@@ -22,7 +22,6 @@ class WarningsTable(QWidget):
         self._model = QStandardItemModel(self)
         self._model.setHorizontalHeaderLabels(WARNING_COLUMNS)
         self.table = DialogTable(self._model, WARNINGS_TITLE)
-        self.table.setEditTriggers(DialogTable.EditTrigger.NoEditTriggers)
         self.table.setWordWrap(True)  # the cause is at the end of a message
         header = self.table.horizontalHeader()
         header.setDefaultAlignment(Qt.AlignmentFlag.AlignLeft)

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 from PySide6.QtCore import QAbstractTableModel, QModelIndex, Qt
+from PySide6.QtGui import QStandardItemModel
 from PySide6.QtWidgets import QAbstractItemView, QLabel, QWidget
 
 from helios_desktop.core.model.observation import Phase
@@ -38,7 +39,7 @@ def as_markup(window: QWidget) -> Iterator[str]:
         if isinstance(widget, QLabel) and widget.textFormat() is not Qt.TextFormat.PlainText:
             yield widget.text()
         model = widget.model() if isinstance(widget, QAbstractItemView) else None
-        if isinstance(model, QAbstractTableModel):
+        if isinstance(model, QAbstractTableModel | QStandardItemModel):
             for column in range(model.columnCount(QModelIndex())):
                 tip = Qt.ItemDataRole.ToolTipRole
                 yield str(model.headerData(column, Qt.Orientation.Horizontal, tip))
