@@ -29,9 +29,7 @@ class FileWatch(QObject):
         super().__init__(parent)
         self._paths = tuple(paths)
         self._watcher = QFileSystemWatcher(self)
-        self._debounce = QTimer(self)
-        self._debounce.setSingleShot(True)
-        self._debounce.setInterval(_DEBOUNCE_MS)
+        self._debounce = QTimer(self, singleShot=True, interval=_DEBOUNCE_MS)
         self._debounce.timeout.connect(self.changed)
         for changed_signal in (self._watcher.fileChanged, self._watcher.directoryChanged):
             changed_signal.connect(self._on_change)

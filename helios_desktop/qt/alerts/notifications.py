@@ -181,14 +181,12 @@ class DesktopNotifications:
         alert = replace(shown.alert, text=shown.short_text)
         self._tasks.start(self._show(key, notice_of(alert, cluster, style, has_sound=now.alerts.sound)))
 
-    def _withdraw(self, key: _Key) -> None:
-        if self._shown.pop(key, None) is not None and self._service is not None:
-            self._tasks.start(self._close_notification(self._service, key))
-
     def _withdraw_all(self, opened: OpenCluster) -> None:
         """Close the notifications of a cluster that was closed."""
         for key in [key for key in self._shown if key[0] is opened]:
-            self._withdraw(key)
+            del self._shown[key]
+            if self._service is not None:
+                self._tasks.start(self._close_notification(self._service, key))
 
     async def _connect(self) -> None:
         try:

@@ -256,12 +256,8 @@ def _save_picture(window: MainWindow, path: Path) -> None:
     window.pacer.refresh()
     picture = QBuffer()
     if not QImageWriter(picture, os.fsencode(path.suffix[1:].lower())).write(window.grab().toImage()):
-        raise _not_written(path, "the file name does not end in .png")
+        raise StartError(f"Cannot write {path}: the file name does not end in .png.")
     try:
         write_atomically(path, bytes(picture.data().data()))
     except OSError as error:
-        raise _not_written(path, error.strerror) from None
-
-
-def _not_written(path: Path, reason: str | None) -> StartError:
-    return StartError(f"Cannot write {path}: {reason}.")
+        raise StartError(f"Cannot write {path}: {error.strerror}.") from None

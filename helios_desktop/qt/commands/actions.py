@@ -121,7 +121,7 @@ class Action:
 
     id: str
     title: str
-    run: Callable[[], None]
+    run: Callable[[], object]
     place: MenuSection
     keys: str = ""
     tip: str = ""

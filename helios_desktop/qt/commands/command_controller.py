@@ -47,10 +47,6 @@ class CommandController:
         self.commands = Commands(window, (*actions, *self._own_actions()))
         self.menus = Menus(window, self.commands, open_saved)
 
-    def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
-        """Replace the entries of the *Saved clusters* submenu. Call it whenever the saved clusters change."""
-        self.menus.show_saved_clusters(saved_clusters)
-
     def _own_actions(self) -> tuple[Action, ...]:
         tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (

@@ -86,10 +86,6 @@ class Commands(QObject):
         """Return why the action is unavailable; "" if it is available."""
         return action.needs(self._context)
 
-    def keys(self, action: Action) -> str:
-        """Return the shortcut in the notation of this system; "" for none."""
-        return shown_keys(action.keys)
-
     def update_checks(self) -> None:
         """Update the check marks and what is available. Call this before the actions are shown."""
         for action in self._declared.values():
@@ -129,7 +125,7 @@ class Commands(QObject):
 
     def _explain(self, widget: QWidget, name: str) -> None:
         action = self._declared[name]
-        keys = self.keys(action)
+        keys = shown_keys(action.keys)
         words = action.tip or self.title(action)
         show_tip(
             widget, "\n".join(filter(None, (f"{words} ({keys})" if keys else words, self.disabled_reason(action))))

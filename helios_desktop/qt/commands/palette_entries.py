@@ -19,7 +19,7 @@ from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.actions import plain_title
-from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands
+from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands, shown_keys
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.wording.connection_text import gateways_text
 from helios_desktop.qt.wording.event_text import incident_symbol
@@ -159,7 +159,7 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
             "Actions",
             qt_action.trigger,
             detail=plain_title(menus[action.place]),
-            keys=commands.keys(action),
+            keys=shown_keys(action.keys),
             disabled_reason=commands.disabled_reason(action),
             is_on=qt_action.isChecked(),
             synonyms=action.synonyms,

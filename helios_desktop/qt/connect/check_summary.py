@@ -161,20 +161,15 @@ def details_text(check: ClusterCheck) -> str:
 def _step_rows(check: ClusterCheck) -> tuple[SummaryRow, ...]:
     """Return a row for each step that has run so far, with the worst result of any server."""
     rows = []
-    for step in dict.fromkeys(
-        step for address in sorted(check.results, key=_plain_last) for step in check_plan(address)
-    ):
+    # An encrypted address has more steps, and so determines their order.
+    plain_last = sorted(check.results, key=lambda address: not address.is_encrypted)
+    for step in dict.fromkeys(step for address in plain_last for step in check_plan(address)):
         found = {
             address: result for address, results in check.results.items() for result in results if result.step is step
         }
         if found and (row := _step_row(check, step, found)).name:
             rows.append(row)
     return tuple(rows)
-
-
-def _plain_last(address: Address) -> bool:
-    """An encrypted address has more steps, and so determines their order."""
-    return not address.is_encrypted
 
 
 def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckResult]) -> SummaryRow:

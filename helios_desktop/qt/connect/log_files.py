@@ -6,7 +6,7 @@ from typing import Final
 
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QDragEnterEvent, QDropEvent, QFont
-from PySide6.QtWidgets import QFileDialog, QListWidget, QListWidgetItem, QPushButton, QWidget
+from PySide6.QtWidgets import QFileDialog, QListWidget, QPushButton, QWidget
 
 from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
@@ -35,15 +35,12 @@ class LogFiles(QWidget):
     @property
     def paths(self) -> tuple[Path, ...]:
         """The listed log files and folders, from top to bottom."""
-        return tuple(Path(self.list.item(row).data(Qt.ItemDataRole.UserRole)) for row in range(self.list.count()))
+        return tuple(Path(self.list.item(row).text()) for row in range(self.list.count()))
 
     def add(self, paths: Iterable[Path]) -> None:
         """Add the paths that are not in the list yet."""
         known = set(self.paths)
-        for path in dict.fromkeys(paths):
-            if path not in known:
-                item = QListWidgetItem(str(path), self.list)
-                item.setData(Qt.ItemDataRole.UserRole, str(path))
+        self.list.addItems([str(path) for path in dict.fromkeys(paths) if path not in known])
         self._show_change()
 
     def show_error(self, message: str) -> None:

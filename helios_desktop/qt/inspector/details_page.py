@@ -284,18 +284,17 @@ class DetailsText(QTextBrowser):
             subject: Identifies what the page is about, such as a node ID. With the same subject as before, the scroll
                 position is kept, and the call is ignored while the user has selected text.
         """
-        theme, window = self._view.theme, self.window()
-        style = page_style(theme, measures_for(window.width()).body, 20)
+        theme, px = self._view.theme, measures_for(self.window().width()).body
         # The document keeps each picture by its name, also if the theme changes.
         body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
-        body = f"<style>{style}</style>{body}"
+        body = f"<style>{page_style(theme, px)}</style>{body}"
         is_same_page = subject == self._shown[1]
         link = self._link_before(self.textCursor().selectionEnd()) if self.is_link_focused else ""
         if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection() and not link):
             return
         scroll = self.verticalScrollBar().value() if is_same_page else 0
         self._shown = body, subject
-        self.setFont(ui_font(measures_for(self.window().width()).body))
+        self.setFont(ui_font(px))
         self.setHtml(body)
         self._close_gaps()
         self._set_margins()

@@ -1,6 +1,5 @@
 """Explains an incident, open or over: why, what it meant for writes, its timeline, the evidence, and what to do."""
 
-import asyncio
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -20,7 +19,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.recordings.state_at import EmptyError, state_at_time
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.inspector.connectivity_drawing import draw_connectivity
 from helios_desktop.qt.inspector.details_page import (
@@ -56,12 +55,12 @@ class IncidentDetails(DetailsPage):
 
     def __init__(self, view: ViewContext, tasks: Tasks, offered: Callable[[Sequence[str]], Mapping[str, str]]) -> None:
         super().__init__(view)
-        self._tasks, self._offered = tasks, offered
+        self._offered = offered
         self._picture = QImage()
         self._picture_number = 0
         self._during: ClusterState | None = None
         self._loaded: tuple[Path, tuple[int, int]] | None = None
-        self._loading: asyncio.Task[None] | None = None
+        self._loading = LatestTask(tasks)
         self.followed.connect(self._open_link)
         view.description_changed.connect(self.redraw)
 
@@ -205,9 +204,9 @@ class IncidentDetails(DetailsPage):
         )
         if wanted != self._loaded:
             self._loaded, self._during = wanted, None
-            if self._loading is not None:
-                self._tasks.cancel(self._loading)
-            self._loading = None if wanted is None else self._tasks.start(self._load(*wanted))
+            self._loading.cancel()
+            if wanted is not None:
+                self._loading.start(self._load(*wanted))
         return self._during
 
     async def _load(self, path: Path, span_ns: tuple[int, int]) -> None:

@@ -1,6 +1,5 @@
 """The details of one node: its state, what to do, who reports what about it, and how it compares with the leader."""
 
-import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
@@ -38,7 +37,7 @@ from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, Outcome, step_name
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -70,8 +69,7 @@ class NodeDetails(DetailsPage):
 
     def __init__(self, view: ViewContext, tasks: Tasks) -> None:
         super().__init__(view)
-        self._tasks = tasks
-        self._test: asyncio.Task[None] | None = None
+        self._test = LatestTask(tasks)
         self._results: list[CheckResult] = []
         self.test = self.add_button("Test connection", self._start_test)
         self.copy = self.add_button("Copy addresses", self._copy_addresses)
@@ -79,9 +77,8 @@ class NodeDetails(DetailsPage):
         view.node_changed.connect(self._forget)
 
     def _forget(self) -> None:
-        if self._test is not None:
-            self._tasks.cancel(self._test)
-        self._test, self._results, self.opened = None, [], ""
+        self._test.cancel()
+        self._results, self.opened = [], ""
         self.redraw()
 
     def make_body(self) -> str:
@@ -222,9 +219,9 @@ class NodeDetails(DetailsPage):
 
     def _start_test(self) -> None:
         source, address = self._view.source, self._address()
-        if source is not None and address is not None and (self._test is None or self._test.done()):
+        if source is not None and address is not None and not self._test.is_running:
             self._results = []
-            self._test = self._tasks.start(self._run_test(source.config, address))
+            self._test.start(self._run_test(source.config, address))
 
     async def _run_test(self, config: ClusterConfig, address: Address) -> None:
         async for result in check(config, address, now_ns=make_clock(), watch_s=_TEST_S):

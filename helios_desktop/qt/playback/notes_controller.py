@@ -121,7 +121,6 @@ class NotesController:
         tasks: Runs the dialogs and the work on files.
         view: Supplies the journal or recording that has the bookmarks.
         show_error: Shows an error message to the user.
-        changed: Called after the bookmarks in the file have changed.
         go: Called with a bookmark that the user wants to see.
     """
 
@@ -132,13 +131,11 @@ class NotesController:
         view: ViewContext,
         *,
         show_error: Callable[[str], None],
-        changed: Callable[[], None],
         go: Callable[[Note], None],
     ) -> None:
         self._window = window
         self._tasks = tasks
         self._show_error = show_error
-        self._changed = changed
         self._view = view
         self._asking: object | None = None
         self.list = NotesDialog(window)
@@ -283,7 +280,7 @@ class NotesController:
             loaded = await in_thread(partial(_read_notes, path))
             if is_saved(loaded.notes):
                 self._show(path, loaded)
-                self._changed()
+                self._view.notes_changed.emit()
                 return True
             await asyncio.sleep(_POLL_INTERVAL_S)
         return False

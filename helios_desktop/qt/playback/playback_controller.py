@@ -68,9 +68,7 @@ class PlaybackController:
         self._host, self._window, self._tasks, self._view, self._graphs = host, window, tasks, view, graphs
         self._selected, self._show_error = selected, show_error
         self._is_opening, self._last_folder, self._saved = False, "", saved
-        self.notes_controller = NotesController(
-            window, tasks, view, show_error=show_error, changed=view.notes_changed.emit, go=self.go_to_note
-        )
+        self.notes_controller = NotesController(window, tasks, view, show_error=show_error, go=self.go_to_note)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings and bookmarks."""

@@ -8,7 +8,7 @@ from typing import Final
 
 from PySide6.QtGui import QColor
 
-from helios_desktop.qt.style.measures import MARGIN, scaled
+from helios_desktop.qt.style.measures import scaled
 
 SPACE: Final = 4
 """The unit of all distances, in device-independent pixels."""
@@ -253,4 +253,4 @@ def style_sheet(name: str, **colours: QColor) -> str:
         for role, colour in colours.items()
     }
     sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE), "docs": scaled(SMALL)}
-    return _SHEET.substitute(names, name=name, margin=MARGIN, **sizes)
+    return _SHEET.substitute(names, name=name, **sizes)

@@ -363,13 +363,12 @@ def palette(theme: Theme) -> QPalette:
     return result
 
 
-def page_style(theme: Theme, px: int, gap_px: int) -> str:
+def page_style(theme: Theme, px: int) -> str:
     """Return the CSS for a page of rich text.
 
     Args:
         theme: Supplies the colours.
         px: The font size of the page, before scaling with the system's font.
-        gap_px: The space above each heading.
     """
     px = scaled(px)
     height = px + 5
@@ -380,7 +379,7 @@ def page_style(theme: Theme, px: int, gap_px: int) -> str:
         b, .value {{ color: {text}; font-weight: 500; }}
         a {{ color: {muted}; text-decoration: none; }}
         table {{ margin-top: 6px; }}
-        .heading {{ color: {text}; font-weight: 600; margin-top: {gap_px - 4}px; margin-bottom: 6px; }}
+        .heading {{ color: {text}; font-weight: 600; margin-top: 16px; margin-bottom: 6px; }}
         .item {{ margin-top: 8px; margin-bottom: 1px; }}
         p.quote {{ font-family: '{MONO_FAMILY}'; font-size: {px - 2}px; margin-top: 3px; margin-bottom: 1px; }}
         a.source {{ color: {faint}; font-family: '{MONO_FAMILY}'; font-size: {px - 2}px; }}

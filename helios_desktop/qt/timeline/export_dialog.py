@@ -281,9 +281,8 @@ def _scope_text(query: Query, view: ViewContext) -> str:
 def _as_table(lines: Sequence[str]) -> str:
     """Return the main columns of CSV lines, aligned."""
     rows = list(csv.DictReader([csv_header(), *lines]))
-    names = [name for name in _COLUMNS if rows and name in rows[0]]
-    table = [names, *([row[name] for name in names] for row in rows)]
-    widths = [max(len(cells[at]) for cells in table) for at in range(len(names))]
+    table = [_COLUMNS, *([row[name] for name in _COLUMNS] for row in rows)]
+    widths = [max(len(cells[at]) for cells in table) for at in range(len(_COLUMNS))]
     return "\n".join(
         "  ".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True)).rstrip() for cells in table
     )

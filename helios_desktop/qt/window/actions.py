@@ -147,7 +147,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         synonyms="kiosk wall display tv",
     )
     yield Action("window.reset", "&Reset the layout", panels.reset_layout, MenuSection.WINDOW, synonyms="splitter")
-    yield Action("program.quit", "&Quit", partial(_close, window), MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
+    yield Action("program.quit", "&Quit", window.close, MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
 
 
 def _jump(panels: Panels, step: int) -> None:
@@ -171,7 +171,3 @@ def _toggle_why(panels: Panels) -> None:
 def _toggle_full_screen(window: QWidget) -> None:
     # Unlike showNormal(), this keeps a maximized window maximized.
     window.setWindowState(window.windowState() ^ Qt.WindowState.WindowFullScreen)
-
-
-def _close(window: QWidget) -> None:
-    window.close()

@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.system.tasks import Tasks
@@ -82,8 +82,7 @@ class DemoPanel(QWidget):
         """The buttons by the id of a fault, or by the name of a command."""
         self.error = make_note(kind="problem")
         self.address = make_note(kind="")
-        self._headings = [make_label(kind="heading") for _heading in range(2)]
-        self._hint = make_note("Other clients can connect to it:")
+        self._node_heading = make_label(kind="heading")
         self._choice = QFrame()
         self._choice.setProperty("kind", "well")
         self._node_grid, self._grid = QGridLayout(self._choice), QGridLayout()
@@ -117,14 +116,14 @@ class DemoPanel(QWidget):
             since_ns = self._since_ns.get((fault.id, self._node))
             self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns))
         self.buttons["speed"].show_state(f"Speed: {self._speed}×")
-        show_text(self._headings[0], f"Commands to {self._node}")
+        show_text(self._node_heading, f"Commands to {self._node}")
         self.error.setVisible(bool(self.error.text()))
 
     def refresh_leader(self) -> None:
         """Update the header's button `leader`, which offers to stop the leader, or to start a stopped node again."""
         stopped = self._stopped_node()
         self.leader.show_parts(*((STOP_LEADER, "stop") if stopped is None else (f"Start {stopped}", "play")))
-        self.leader.setEnabled(stopped is not None or self._present.health.leader is not None)
+        self.leader.setEnabled(stopped is not None or self._view.latest.health.leader is not None)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
         """Yield an entry per fault and node, and those for the whole cluster; none unless the demo is shown."""
@@ -134,7 +133,7 @@ class DemoPanel(QWidget):
         self.refresh_leader()
         if self.leader.isEnabled():
             yield entry("fault.leader", self.leader.text(), run=self._stop_or_start)
-        for node in self._present.nodes:
+        for node in self._view.latest.nodes:
             for fault in FAULTS:
                 run, is_on = partial(self._toggle, fault, node), (fault.id, node) in self._since_ns
                 yield entry(f"fault.{fault.id}.{node}", f"{fault.name}: {node}", run=run, is_on=is_on)
@@ -144,13 +143,8 @@ class DemoPanel(QWidget):
         for key in ("heal", "add"):
             yield entry(f"fault.{key}", self.buttons[key].text(), run=self.buttons[key].click)
 
-    @property
-    def _present(self) -> ClusterState:
-        """The state that faults act on, also while a past time is selected."""
-        return self._view.latest
-
     def _stopped_node(self) -> str | None:
-        state = self._present
+        state = self._view.latest
         observers = observers_by_node(state.observers.values())
         return next((node for node in state.nodes if node in observers and is_reported_down(observers[node])), None)
 
@@ -178,7 +172,7 @@ class DemoPanel(QWidget):
     # Commands
 
     def _stop_or_start(self) -> None:
-        stopped, leader = self._stopped_node(), self._present.health.leader
+        stopped, leader = self._stopped_node(), self._view.latest.health.leader
         if stopped is not None:
             self._send([{"fault": "start", "node": stopped}], lambda: self._since_ns.pop(("stop", stopped), None))
         elif leader is not None:
@@ -215,8 +209,8 @@ class DemoPanel(QWidget):
         speed = _SPEEDS[(_SPEEDS.index(self._speed) + 1) % len(_SPEEDS)]
         self._send([{"fault": "speed", "factor": speed}], lambda: setattr(self, "_speed", speed))
 
-    def _command(self, command: Command, *, needs_node: bool = False) -> None:
-        self._send([{**command, "node": self._node} if needs_node else command])
+    def _send_to_node(self, fault: str) -> None:
+        self._send([{"fault": fault, "node": self._node}])
 
     def _send(
         self, commands: Sequence[Command], done: Callable[[], object] = lambda: None, *, is_strict: bool = True
@@ -255,20 +249,18 @@ class DemoPanel(QWidget):
         self._grid.setSpacing(GAP)
         for fault in FAULTS:
             self._add(fault.id, fault.name, partial(self._toggle, fault), fault.tip)
-        self._add_heading(0, "")
-        here = partial(self._command, needs_node=True)
-        transfer, snapshot, remove = {"fault": "transfer"}, {"fault": "snapshot"}, {"fault": "remove"}
-        self._add("transfer", "Transfer leadership here", partial(here, transfer))
-        self._add("snapshot", "Snapshot", partial(here, snapshot), "Take a snapshot now", half=1)
-        self._add("remove", "Remove", partial(here, remove), "Remove this node from the cluster", half=2)
-        self._add_heading(1, "Cluster")
+        self._add_heading(self._node_heading)
+        self._add("transfer", "Transfer leadership here", partial(self._send_to_node, "transfer"))
+        self._add("snapshot", "Snapshot", partial(self._send_to_node, "snapshot"), "Take a snapshot now", half=1)
+        self._add(
+            "remove", "Remove", partial(self._send_to_node, "remove"), "Remove this node from the cluster", half=2
+        )
+        self._add_heading(make_label("Cluster", kind="heading"))
         self._add("heal", "Heal all", self._heal_all, "End all faults, and start stopped nodes", half=1)
-        self._add("add", "Add node", partial(self._command, {"fault": "add"}), half=2)
+        self._add("add", "Add node", partial(self._send, [{"fault": "add"}]), half=2)
         self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock")
-        row = self._grid.rowCount()
-        self._grid.setRowMinimumHeight(row, 10)
-        self._grid.addWidget(self._hint, row + 1, 0, 1, _COLUMNS)
-        self._grid.addWidget(self.address, row + 2, 0, 1, _COLUMNS)
+        self._add_heading(make_note("Other clients can connect to it:"))
+        self._grid.addWidget(self.address, self._grid.rowCount(), 0, 1, _COLUMNS)
         self._add("address", "Copy address", partial(self._copy, "url"), half=1)
         self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half=2)
         buttons = scroll_area(body)
@@ -276,11 +268,10 @@ class DemoPanel(QWidget):
         self.error.setContentsMargins(MARGIN, 8, MARGIN, 12)
         self.setLayout(vbox(buttons, self.error, gap=6, grows=buttons))
 
-    def _add_heading(self, number: int, text: str) -> None:
+    def _add_heading(self, heading: QWidget) -> None:
         row = self._grid.rowCount()
         self._grid.setRowMinimumHeight(row, 10)
-        self._headings[number].setText(text)
-        self._grid.addWidget(self._headings[number], row + 1, 0, 1, _COLUMNS)
+        self._grid.addWidget(heading, row + 1, 0, 1, _COLUMNS)
 
     def _add(self, key: str, text: str, run: Callable[[], None], tip: str = "", *, half: int = 0) -> None:
         """Add a button: in the left half of a row, in the right half, or in a whole row."""
@@ -297,19 +288,17 @@ class FaultButton(QPushButton):
 
     def __init__(self, run: Callable[[], None]) -> None:
         super().__init__()
-        self.is_on = False
         # A click leaves the focus where it was, so that the next Space does not repeat a fault.
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.clicked.connect(lambda _is_checked: run())
 
     def show_state(self, text: str, duration: str = "") -> None:
-        """Update the button's text, its highlight and `is_on`.
+        """Update the button's text and its highlight.
 
         Args:
             text: The name of the fault.
             duration: How long the fault has been active, such as `12 s`; "" if it is not active.
         """
-        self.is_on = bool(duration)
         self.setText(f"{text}: {duration}" if duration else text)
         self.setAccessibleName(f"{text}, on" if duration else text)
         show_kind(self, "on" if duration else "")

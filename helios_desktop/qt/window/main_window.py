@@ -325,9 +325,9 @@ class MainWindow(QMainWindow):
             saved_clusters, problem = self._host.saved_clusters.list(), ""
         except SavedClusterError as error:
             saved_clusters, problem = (), str(error)
-        self._start_controller.show_saved_clusters(saved_clusters, problem)
+        self.start_page.show_saved_clusters(saved_clusters, problem)
         self.clusters.saved = saved_clusters
-        self.command_controller.show_saved_clusters(saved_clusters)
+        self.command_controller.menus.show_saved_clusters(saved_clusters)
 
     def _apply_theme(self, theme: Theme) -> None:
         apply_style_sheet(self, theme)

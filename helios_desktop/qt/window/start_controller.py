@@ -68,8 +68,8 @@ class StartController:
     ) -> None:
         """Connect the signals of the page to these controllers."""
         page = self.page
-        page.demo_requested.connect(connect_controller.start_demo)
-        page.connect_requested.connect(connect_controller.ask)
+        page.demo.clicked.connect(connect_controller.start_demo)
+        page.connect_.clicked.connect(connect_controller.ask)
         page.saved_cluster_requested.connect(connect_controller.open_saved)
         page.all_requested.connect(connect_controller.open_all)
         page.edit_requested.connect(connect_controller.edit)
@@ -78,7 +78,7 @@ class StartController:
         page.undo.clicked.connect(lambda: self._change(self._trash.undo))
         page.recording_requested.connect(playback_controller.open)
         page.file_requested.connect(playback_controller.open)
-        page.example_requested.connect(self._show_example)
+        page.example.clicked.connect(self._show_example)
         page.settings.clicked.connect(settings_controller.show_settings)
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -89,10 +89,6 @@ class StartController:
         text = "Open the example o&f an etcd incident"
         action = Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk")
         return () if member_source() is None else (action,)
-
-    def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
-        """List the saved clusters. `problem` says why they cannot be read; "" if they can."""
-        self.page.show_saved_clusters(saved_clusters, problem)
 
     def refresh(self) -> None:
         """Update the start page's indication that the demo is still generating its initial history."""

@@ -13,6 +13,10 @@ from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks
 from tests.support.waiting import until
 
 
+def is_on(button: FaultButton) -> bool:
+    return button.accessibleName().endswith(", on")
+
+
 @pytest.fixture
 async def panel(view: ViewContext, live: FakeCluster, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
     """Give the faults of a cluster that is live."""
@@ -32,28 +36,28 @@ async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
     click(panel.nodes["node3"])
     button = panel.buttons["partition"]
     click(button)
-    await until(lambda: button.is_on)
+    await until(lambda: is_on(button))
     assert demo.faults == [{"fault": "partition", "nodes": ["node3"]}]
     live.now_s += 9
     panel.refresh()
     assert (button.text(), button.accessibleName()) == ("Partition: on, 9\xa0s", "Partition, on")
     click(panel.nodes["node1"])
-    assert not button.is_on
+    assert not is_on(button)
 
 
 async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo: FakeDemo) -> None:
     for name in ("slow", "partition", "stop"):
         click(panel.buttons[name])
-        await until(lambda name=name: panel.buttons[name].is_on)  # type: ignore[misc]  # a lambda with a default
+        await until(lambda name=name: is_on(panel.buttons[name]))  # type: ignore[misc]  # a lambda with a default
     demo.faults.clear()
     click(panel.buttons["partition"])
-    await until(lambda: not panel.buttons["partition"].is_on)
+    await until(lambda: not is_on(panel.buttons["partition"]))
     assert demo.faults == [{"fault": "heal"}, {"fault": "slow", "delay_ms": 200, "node": "node1"}]
     click(panel.buttons["slow"])
-    await until(lambda: not panel.buttons["slow"].is_on)
+    await until(lambda: not is_on(panel.buttons["slow"]))
     assert demo.faults[-1] == {"fault": "slow", "delay_ms": 0, "node": "node1"}
     click(panel.buttons["stop"])
-    await until(lambda: not panel.buttons["stop"].is_on)
+    await until(lambda: not is_on(panel.buttons["stop"]))
     assert demo.faults[-1] == {"fault": "start", "node": "node1"}
 
 
@@ -61,10 +65,10 @@ async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
     panel: DemoPanel, demo: FakeDemo, live: FakeCluster
 ) -> None:
     click(panel.buttons["slow"])
-    await until(lambda: panel.buttons["slow"].is_on)
+    await until(lambda: is_on(panel.buttons["slow"]))
     live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     click(panel.buttons["heal"])
-    await until(lambda: not panel.buttons["slow"].is_on)
+    await until(lambda: not is_on(panel.buttons["slow"]))
     assert demo.faults[1:] == [{"fault": "heal"}, {"fault": "start", "node": "node3"}]
 
 
@@ -87,7 +91,7 @@ async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel
     assert panel.buttons["speed"].text() == "Speed: 1×"
     click(panel.buttons["stop"])
     await until(lambda: len(demo.faults) == 2)
-    assert not panel.buttons["stop"].is_on
+    assert not is_on(panel.buttons["stop"])
 
 
 async def test_faults_of_this_demo_are_remembered(
@@ -95,14 +99,14 @@ async def test_faults_of_this_demo_are_remembered(
 ) -> None:
     click(panel.buttons["speed"])
     click(panel.buttons["slow"])
-    await until(lambda: panel.buttons["slow"].is_on)
+    await until(lambda: is_on(panel.buttons["slow"]))
     show(view, FakeCluster().monitor)
     show(view, live.monitor, demo)
-    assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 5×", True)
+    assert (panel.buttons["speed"].text(), is_on(panel.buttons["slow"])) == ("Speed: 5×", True)
     other = FakeDemo()
     other.url = "http://127.0.0.1:4343"
     show(view, FakeCluster().monitor, other)
-    assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 1×", False)
+    assert (panel.buttons["speed"].text(), is_on(panel.buttons["slow"])) == ("Speed: 1×", False)
 
 
 async def test_address_and_password_can_be_copied(panel: DemoPanel) -> None:
