@@ -18,8 +18,9 @@ from unittest.mock import patch
 from PySide6.QtCore import QTimer
 
 from helios_desktop.cli.main import main
-from helios_desktop.core.cluster import standing
+from helios_desktop.core.cluster import standing, view
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, write_export
@@ -86,7 +87,10 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
     night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
     used = asyncio.run(_run_window(folder / "week", idle_s, night_ns))
-    with patch.object(standing, "is_calm", lambda _state, _evidence: False):
+    with (
+        patch.object(standing, "is_calm", lambda _state, _evidence: False),
+        patch.object(view, "rules_for", lambda _source: RULES.values()),
+    ):
         always = Peer("judging every time, as 0.5.0 did", _reanalysis_s(folder / "calm hour"))
     calm_rows = Peer("its calm days", _export_us(folder / "calm"))
     calm_hour = Peer("a calm hour", size_of(folder / "calm hour") / 1e6)
