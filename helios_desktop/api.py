@@ -229,7 +229,7 @@ def read_recording(path: str | Path, *more: str | Path) -> Recording:
     Raises `RecordingError`, whose text says why, and what to do.
     """
     with TemporaryDirectory(prefix="helios-") as scratch:
-        recording = as_recording(find_files([path, *more]), Path(scratch), lambda _done: None, lambda: False)
+        recording = as_recording(find_files([path, *more]), Path(scratch), lambda _done: None)
         incidents = tuple(row.incident for row in all_incident_rows(recording, Within()))
         with opened(recording) as reader:
             return Recording(incidents, read_manifest(reader).remarks)

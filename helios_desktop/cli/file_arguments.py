@@ -18,13 +18,12 @@ from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.history import history_of
 from helios_desktop.cli.options import Callback
 from helios_desktop.cli.output import print_message, run_job
-from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file
+from helios_desktop.cli.recordings import check_new_file
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.recordings.given_files import as_recording, find_files, only_recording
 from helios_desktop.core.system.portable import join_command
 from helios_desktop.core.system.terminal import escaped
-from helios_desktop.core.system.version import program_version
 
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
 _HISTORY_HELP: Final = "what the window has recorded of a cluster, given its name or an address"
@@ -84,7 +83,7 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
                 raise CommandError(ExitCode.FAILURE, f"{out} is one of the logs. Choose another name for --out.")
     with TemporaryDirectory(prefix="helios-") as scratch:
         work = partial(as_recording, logs, Path(scratch))
-        path = await run_job(work, "reading logs", failures=SAVE_ERRORS, err=sys.stderr)
+        path = await run_job(work, "reading logs", err=sys.stderr)
         with opened(path) as reader:
             for remark in read_manifest(reader).remarks:
                 print_message(sys.stderr, escaped(remark))
@@ -110,11 +109,6 @@ async def judged_recording(path: Path, *, reanalyzes: bool) -> AsyncIterator[Pat
         yield path
         return
     with TemporaryDirectory(prefix="helios-") as scratch:
-        copy, creator = Path(scratch, path.name), saving.Creator(program_version(), time.time_ns())
-        await run_job(
-            lambda progress, stops: saving.rebuild(path, copy, creator, progress=progress, is_cancelled=stops),
-            "analyzing",
-            failures=SAVE_ERRORS,
-            err=sys.stderr,
-        )
+        copy = Path(scratch, path.name)
+        await run_job(partial(saving.rebuild, path, copy, time.time_ns()), "analyzing", err=sys.stderr)
         yield copy

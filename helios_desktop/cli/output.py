@@ -12,12 +12,17 @@ import msgspec
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.prompt import CLEAR_LINE, is_asking
 from helios_desktop.cli.signals import caught_signals
+from helios_desktop.core.journal.files import CancelledError, RecordingError
+from helios_desktop.core.model.event_filter import PatternError
 from helios_desktop.core.model.formatting import share_text
+from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.command_line import OutputError, is_utf_8, write_output
 from helios_desktop.core.system.terminal import escaped, unescaped
-from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import Progress, run_with_progress
 
 T = TypeVar("T")
+
+_JOB_ERRORS: Final = (RecordingError, ExportError, PatternError, CancelledError)
 _RETRY_S: Final = 0.1
 
 
@@ -122,20 +127,16 @@ class ProgressLine:
             self._stream.flush()
 
 
-async def run_job(
-    work: Callable[[Progress, IsCancelled], T], activity: str, *, failures: tuple[type[Exception], ...], err: TextIO
-) -> T:
+async def run_job(work: Callable[[Progress], T], activity: str, *, err: TextIO) -> T:
     """Run `work` in a thread and return its result. Ctrl-C and SIGTERM cancel it.
 
     Args:
-        work: Called with a progress callback (0 to 1), and a function that returns whether the job is cancelled.
+        work: Called with a progress callback (0 to 1).
         activity: What the terminal shows before the percentage, like "writing".
-        failures: The exceptions of `work` whose message is a sentence for the user. Include the exception that it
-            raises when cancelled.
         err: The stream for the progress line.
 
     Raises:
-        CommandError: `work` raised one of `failures`. The text is its sentence, or says that the job was cancelled.
+        CommandError: `work` raised an error that has a sentence for the user, or was cancelled.
     """
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
@@ -148,9 +149,9 @@ async def run_job(
             return await run_with_progress(work, progress=show, should_stop=lambda: bool(stopped))
     except Exception as error:
         # An interrupted job can fail in many ways. They all mean the same.
-        if stopped and isinstance(error, (CommandError, *failures)):
+        if stopped and isinstance(error, (CommandError, *_JOB_ERRORS)):
             raise CommandError(stopped[0].code, "Cancelled; no file was written.") from None
-        if isinstance(error, failures):
+        if isinstance(error, _JOB_ERRORS):
             raise CommandError(ExitCode.FAILURE, str(error)) from None
         raise
     finally:

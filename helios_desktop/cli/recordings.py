@@ -2,12 +2,12 @@
 
 from datetime import tzinfo
 from pathlib import Path
-from typing import Final, TextIO
+from typing import TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.time_options import TimeRange
-from helios_desktop.core.journal.files import CancelledError, RecordingError, opened
+from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.reader import Extent
 from helios_desktop.core.model.event_filter import Within
@@ -15,9 +15,6 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
 from helios_desktop.core.system.portable import join_command
-
-SAVE_ERRORS: Final = (RecordingError, CancelledError)
-"""The errors of the functions that save a recording."""
 
 
 def extent_of(path: Path) -> Extent:

@@ -20,11 +20,12 @@ from helios_desktop.cli.commands.trim import TrimOptions, trim
 from helios_desktop.cli.event_lines import line_formatter
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import run_job
-from helios_desktop.cli.recordings import SAVE_ERRORS, extent_of, resolve_range
+from helios_desktop.cli.recordings import extent_of, resolve_range
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal import database
 from helios_desktop.core.journal.appender import add_note
+from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
@@ -32,6 +33,8 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.core.system.threads import is_cancelled
+from helios_desktop.core.system.version import program_version
 from tests.support.journals import NS, START_NS, frame, scenario, write_journal
 from tests.support.scripted_monitor import OutputStream
 
@@ -147,7 +150,7 @@ async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStre
         {
             "started_at": "2024-01-15T10:30:00.123456789Z",
             "ended_at": "2024-01-15T10:31:00.623456789Z",
-            "program": "1.2.3",
+            "program": program_version(),
         }
     ]
     out = OutputStream()
@@ -230,14 +233,14 @@ async def test_empty_recording_is_not_damaged(tmp_path: Path, err: OutputStream)
 
 
 async def test_signal_cancels_a_job(err: OutputStream) -> None:
-    def work(progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
+    def work(progress: Callable[[float], None]) -> None:
         signal.raise_signal(signal.SIGTERM)
-        while not is_cancelled():
+        while not is_cancelled.get()():
             progress(0.3)
-        raise SAVE_ERRORS[1]
+        raise CancelledError
 
     with pytest.raises(CommandError, match="no file was written") as caught:
-        await run_job(work, "writing", failures=SAVE_ERRORS, err=err)
+        await run_job(work, "writing", err=err)
     assert caught.value.code == ExitCode.TERMINATED
     assert err.getvalue() == ""
 
@@ -283,12 +286,12 @@ async def test_ctrl_c_interrupts_a_long_query(
 async def test_job_shows_progress_on_a_terminal() -> None:
     err = OutputStream(is_terminal=True)
 
-    def work(progress: Callable[[float], None], _is_cancelled: Callable[[], bool]) -> int:
+    def work(progress: Callable[[float], None]) -> int:
         progress(0.42)
         progress(1.0)
         return 1
 
-    assert await run_job(work, "writing", failures=SAVE_ERRORS, err=err) == 1
+    assert await run_job(work, "writing", err=err) == 1
     assert "helios-desktop: writing 42 %" in err.getvalue()
     assert err.getvalue().endswith("\r\x1b[K")
 

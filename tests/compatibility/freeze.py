@@ -22,7 +22,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.importing import import_logs, write_run
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.version import program_version
 from helios_desktop.plugins import register_plugins
@@ -77,7 +77,7 @@ def plain_facts(recording: Path) -> dict[str, object]:
 def _write_recording(path: Path, observations: Iterable[Observation]) -> None:
     with new_recording(path) as new:
         end = write_run(Writer(new.connection), {"cluster": path.stem}, observations, lambda _count: None)
-        new.finish(program_version(), end.state.now_ns)
+        new.finish(end.state.now_ns)
 
 
 def _write_recordings(folder: Path) -> list[Path]:
@@ -85,8 +85,8 @@ def _write_recordings(folder: Path) -> list[Path]:
     etcd, tests = read_run(RECORDINGS / "power-off-leader.json.xz"), ROOT / "tests"
     _write_recording(folder / "etcd.helios", etcd.product)
     # A part begins with a checkpoint, which later versions cannot simply restore.
-    creator, since_ns = Creator(program_version(), etcd.truth.zero_ns), etcd.truth.zero_ns - 8 * NS
-    save(folder / "etcd.helios", folder / "etcd-part.helios", creator, since_ns=since_ns)
+    created_ns, since_ns = etcd.truth.zero_ns, etcd.truth.zero_ns - 8 * NS
+    save(folder / "etcd.helios", folder / "etcd-part.helios", created_ns, since_ns=since_ns)
     capture = tests / "fixtures" / "captures" / "leader_stopped_election_upstream_wiring.jsonl"
     _write_recording(folder / "helios.helios", captured(capture))
     logs = REAL / "paused-leader.tar.xz"

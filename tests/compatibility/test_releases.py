@@ -97,7 +97,7 @@ def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: 
     monkeypatch.delattr("helios_desktop.core.cluster.projection.fold")
     path = release / "etcd.helios"
     assert api.read_recording(path).incidents
-    with read_range(path, None, None, Job(lambda _done: None, lambda: False)) as recorded:
+    with read_range(path, None, None, Job(lambda _done: None)) as recorded:
         assert recorded.summary.incidents
 
 

@@ -352,7 +352,7 @@ class _Week(RuleBasedStateMachine):
 
     def exported(self) -> list[str]:
         path, request = self.folder.with_name("rows.jsonl"), ExportRequest(Format.EVENTS, self.now_ns())
-        write_export(path, EventSource(self.journal), request, progress=Mock(), is_cancelled=bool)
+        write_export(path, EventSource(self.journal), request, progress=Mock())
         return [line["summary"] for line in map(json.loads, path.read_text("utf-8").splitlines()) if "kind" in line]
 
 

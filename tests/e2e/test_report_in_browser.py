@@ -48,7 +48,7 @@ def recorded(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
     path = tmp_path_factory.mktemp("demo") / "demo.helios"
     stopped = asyncio.run(record_an_election(path))
     report = path.with_suffix(".html")
-    write_report(report, path, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False)
+    write_report(report, path, zone=UTC, progress=lambda _share: None)
     return report, stopped
 
 

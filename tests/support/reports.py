@@ -173,13 +173,12 @@ def report(
     recording: Path,
     *,
     progress: Callable[[float], None] = lambda _share: None,
-    is_cancelled: Callable[[], bool] = lambda: False,
     **options: Any,
 ) -> Element:
     """Write the report of a recording, by default in UTC, and parse it."""
     path = recording.with_suffix(".html")
     arguments: dict[str, Any] = {"zone": UTC} | options
-    write_report(path, recording, **arguments, progress=progress, is_cancelled=is_cancelled)
+    write_report(path, recording, **arguments, progress=progress)
     return read_page(path.read_text(encoding="utf-8"))
 
 

@@ -27,18 +27,14 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource
 from helios_desktop.core.export.events_file import Exported, ExportRequest, write_export
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
-from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.atomic_file import ExportError
-from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.timeline.filter_text import FilterTextError, parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
-
-WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
 
 
 @dataclass(frozen=True)
@@ -173,14 +169,14 @@ async def export(
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
-    def write(part: RecordedPart, progress: Progress, is_cancelled: IsCancelled) -> Exported:
+    def write(part: RecordedPart, progress: Progress) -> Exported:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = replace(typed, since_ns=times.since_ns or typed.since_ns, until_ns=times.until_ns or typed.until_ns)
         request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=part.is_complete)
-        return write_export(options.path, EventSource(part.path), request, progress=progress, is_cancelled=is_cancelled)
+        return write_export(options.path, EventSource(part.path), request, progress=progress)
 
     async with recorded_part(source, options, err) as part:
-        exported = await run_job(partial(write, part), "writing", failures=WRITE_ERRORS, err=err)
+        exported = await run_job(partial(write, part), "writing", err=err)
     if exported.warning:
         print_message(err, exported.warning)
     if is_default and not options.has_periodic:

@@ -17,7 +17,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import ProgressLine, run_job
-from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved
+from helios_desktop.cli.recordings import check_new_file, print_saved
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config, recorder_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -29,14 +29,13 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
-from helios_desktop.core.recordings.saving import Creator, concatenate
+from helios_desktop.core.recordings.saving import concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySource
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
 
@@ -97,14 +96,7 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
     with scratch as folder:
         parts = await _fetch_until_signal(config, since_ns, until_ns, Path(folder), path, err)
-        manifest = await run_job(
-            lambda progress, is_cancelled: concatenate(
-                parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
-            ),
-            "saving",
-            failures=SAVE_ERRORS,
-            err=err,
-        )
+        manifest = await run_job(partial(concatenate, parts, path, at_ns), "saving", err=err)
     print_saved(path, manifest, err)
     return ExitCode.SUCCESS
 

@@ -16,7 +16,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
-from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
+from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row, incident_rows, open_rows
@@ -35,9 +35,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.log_warnings import WARNINGS_TITLE, LogWarning, read_warnings
-from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.terminal import escaped
-from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.system.threads import Progress
 
 
 @dataclass(frozen=True)
@@ -131,10 +130,8 @@ async def incidents_of_recording(
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
-    def read(
-        progress: Progress, is_cancelled: IsCancelled
-    ) -> tuple[list[IncidentRow], Checked | None, list[LogWarning]]:
-        within, job = resolve_range(path, options.bounds, None), Job(progress, is_cancelled)
+    def read(progress: Progress) -> tuple[list[IncidentRow], Checked | None, list[LogWarning]]:
+        within, job = resolve_range(path, options.bounds, None), Job(progress)
         with opened(path) as reader:
             warnings = read_warnings(reader.meta(), within.since_ns, within.until_ns)
         if rows := all_incident_rows(path, within):
@@ -144,7 +141,7 @@ async def incidents_of_recording(
             recorded.fill(curves, job)
             return [], what_was_checked(recorded.summary, curves), warnings
 
-    rows, checked, warnings = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
+    rows, checked, warnings = await run_job(read, "reading", err=err)
     if not rows:
         verdict = "warnings, but no incidents" if warnings else "no incidents"
         for line in (verdict,) if checked is None else (f"{verdict} {checked.lines[0]}", *checked.lines[1:]):

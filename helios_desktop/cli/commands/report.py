@@ -6,14 +6,7 @@ from pathlib import Path
 from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.commands.export import (
-    WRITE_ERRORS,
-    ExportOptions,
-    RecordedPart,
-    export_options,
-    open_source,
-    recorded_part,
-)
+from helios_desktop.cli.commands.export import ExportOptions, RecordedPart, export_options, open_source, recorded_part
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import resolve_range
@@ -22,7 +15,7 @@ from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.system.threads import Progress
 
 
 @shared.command("report")
@@ -39,20 +32,19 @@ async def command(*, source: GivenSource, since: Instant | None, until: Instant 
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
     """Save the incident report of `source`, and return the exit code. Raises `CommandError`."""
 
-    def write(part: RecordedPart, progress: Progress, is_cancelled: IsCancelled) -> None:
+    def write(part: RecordedPart, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)
         write_report(
             options.path,
             part.path,
             zone=options.zone,
             progress=progress,
-            is_cancelled=is_cancelled,
             since_ns=times.since_ns,
             until_ns=times.until_ns,
             event_filter=EventFilter(types=options.types),
         )
 
     async with recorded_part(source, options, err) as part:
-        await run_job(partial(write, part), "writing", failures=WRITE_ERRORS, err=err)
+        await run_job(partial(write, part), "writing", err=err)
     print_message(err, f"saved the report to {options.path}")
     return part.code

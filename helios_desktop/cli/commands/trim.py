@@ -13,14 +13,13 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import given_logs, recording_argument
 from helios_desktop.cli.output import run_job
-from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved, resolve_range
+from helios_desktop.cli.recordings import check_new_file, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
-from helios_desktop.core.system.threads import IsCancelled, Progress
-from helios_desktop.core.system.version import program_version
+from helios_desktop.core.system.threads import Progress
 
 
 @dataclass(frozen=True)
@@ -61,20 +60,12 @@ async def command(*, since: Instant | None, until: Instant | None, last_ns: int 
 
 async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
     """Save part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
-    path, creator = options.recording, Creator(program_version(), now_ns)
+    path = options.recording
     check_new_file(options.path, overwrites=options.overwrites)
 
-    def work(progress: Progress, is_cancelled: IsCancelled) -> Manifest:
+    def work(progress: Progress) -> Manifest:
         times = resolve_range(path, options.bounds, options.zone)
-        return save(
-            path,
-            options.path,
-            creator,
-            since_ns=times.since_ns,
-            until_ns=times.until_ns,
-            progress=progress,
-            is_cancelled=is_cancelled,
-        )
+        return save(path, options.path, now_ns, since_ns=times.since_ns, until_ns=times.until_ns, progress=progress)
 
-    print_saved(options.path, await run_job(work, "writing", failures=SAVE_ERRORS, err=err), err)
+    print_saved(options.path, await run_job(work, "writing", err=err), err)
     return ExitCode.SUCCESS

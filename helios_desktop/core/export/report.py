@@ -43,7 +43,7 @@ from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_T
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
-from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.system.version import program_version
 from helios_desktop.core.timeline.hindsight import doubts
 from helios_desktop.core.timeline.row import Query, Row, RowKind
@@ -90,7 +90,6 @@ def write_report(
     *,
     zone: tzinfo | None,
     progress: Progress,
-    is_cancelled: IsCancelled,
     since_ns: EpochNs | None = None,
     until_ns: EpochNs | None = None,
     event_filter: EventFilter | None = None,
@@ -103,7 +102,6 @@ def write_report(
         source: The journal or recording.
         zone: The time zone; None for local time.
         progress: Called with the share that is done, from 0 to 1.
-        is_cancelled: Polled regularly. Return True to stop.
         since_ns: The start of the range; None for the start of the recording.
         until_ns: The end of the range, which is excluded; None for the end of the recording.
         event_filter: Selects the events that are listed with their evidence. Its own time range is ignored.
@@ -117,7 +115,7 @@ def write_report(
         PatternError: The regular expression of the filter is invalid or too slow.
     """
     check_not_source(path, source)
-    job = Job(progress, is_cancelled)
+    job = Job(progress)
     with read_range(source, since_ns, until_ns, job) as recorded:
         clock = TimeFormatter(zone, *recorded.span)
         context = _template_values(recorded, source, clock, event_filter or EventFilter(), job, about=about)

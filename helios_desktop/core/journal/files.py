@@ -45,6 +45,8 @@ from helios_desktop.core.system.files import (
     temporary_sibling,
 )
 from helios_desktop.core.system.portable import join_command
+from helios_desktop.core.system.threads import is_cancelled
+from helios_desktop.core.system.version import program_version
 
 _HEADER_BYTES: Final = 100
 _MAGIC: Final = b"SQLite format 3\x00"
@@ -191,21 +193,19 @@ class Progress:
     Args:
         total: The expected number of steps.
         progress: Called with the share that is done, from 0 to 1.
-        is_cancelled: Polled by `advance`, which raises `CancelledError` if the result is True.
 
     Attributes:
         done: The number of steps so far.
     """
 
-    def __init__(self, total: int, progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
+    def __init__(self, total: int, progress: Callable[[float], None]) -> None:
         self.done = 0
         self._total = max(1, total)
         self._progress = progress
-        self._is_cancelled = is_cancelled
 
     def advance(self, count: int) -> None:
         """Report that `count` more steps are done. Raises `CancelledError` if the work was cancelled."""
-        if self._is_cancelled():
+        if is_cancelled.get()():
             raise CancelledError
         self.done += count
         self._progress(min(1.0, self.done / self._total))
@@ -222,15 +222,14 @@ class NewFile:
     path: Path
     connection: sqlite3.Connection
 
-    def finish(self, program: str, now_ns: EpochNs) -> Manifest:
+    def finish(self, now_ns: EpochNs) -> Manifest:
         """Compute the manifest from the committed rows, store it, and return it.
 
         Args:
-            program: The version of this program.
             now_ns: The time of creation.
         """
         with closing(JournalReader(self.path)) as reader:
-            manifest = replace(compute_manifest(reader), program=program, created_ns=now_ns)
+            manifest = replace(compute_manifest(reader), program=program_version(), created_ns=now_ns)
         Writer(self.connection).describe({MANIFEST: encode_manifest(manifest)})
         return manifest
 

@@ -10,7 +10,7 @@ from typing import Final
 from helios_desktop.core.journal.files import CancelledError, RecordingError, is_database
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.sources.source import STANDARD_INPUT
-from helios_desktop.core.system.threads import IsCancelled, Progress
+from helios_desktop.core.system.threads import Progress, is_cancelled
 
 _READ_SHARE: Final = 0.9
 """The rest of the progress is for writing the recording."""
@@ -46,18 +46,17 @@ def only_recording(paths: Sequence[Path]) -> Path | None:
     raise RecordingError(f"{recordings[0]} is a recording, which cannot be mixed with logs. Choose it, or the logs.")
 
 
-def as_recording(paths: Sequence[Path], scratch: Path, progress: Progress, is_cancelled: IsCancelled) -> Path:
+def as_recording(paths: Sequence[Path], scratch: Path, progress: Progress) -> Path:
     """Return the path of the recording that was named, or of a temporary one made from logs. This blocks.
 
     Args:
         paths: One recording; or log files, folders and archives, with `-` for standard input.
         scratch: An existing folder, which gets a private subfolder with the new recording. The caller deletes it.
         progress: Is called with the share that is done, from 0 to 0.9. It stays 0 while the size is unknown.
-        is_cancelled: Is polled during the import.
 
     Raises:
         RecordingError: The files cannot be read or combined, or the recording cannot be written.
-        CancelledError: `is_cancelled` returned True.
+        CancelledError: The job of this thread was cancelled.
     """
     if (recording := only_recording(paths)) is not None:
         return recording
@@ -65,7 +64,7 @@ def as_recording(paths: Sequence[Path], scratch: Path, progress: Progress, is_ca
 
     def on_progress(done: int, total: int) -> None:
         progress(_READ_SHARE * done / total if total else 0.0)
-        if is_cancelled():
+        if is_cancelled.get()():
             raise CancelledError
 
     try:

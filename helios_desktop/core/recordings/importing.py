@@ -48,7 +48,7 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Ma
     with new_recording(out) as new:
         # The progress is repeated, so that the caller can still cancel.
         write_run(Writer(new.connection), meta, contents.observations, lambda _count: on_progress(*last))
-        return new.finish(program_version(), time.time_ns())
+        return new.finish(time.time_ns())
 
 
 def write_run(

@@ -17,13 +17,12 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.replay import Replay, open_replay
-from helios_desktop.core.recordings.saving import Creator, rebuild
+from helios_desktop.core.recordings.saving import rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
-from helios_desktop.core.system.version import program_version
+from helios_desktop.core.system.threads import Progress, is_cancelled, run_with_progress
 
 _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 """A larger recording is not checked for damage before it is shown, because that takes too long."""
@@ -53,7 +52,7 @@ class _Readable:
     remark: str = ""
 
 
-RunJob = Callable[[Callable[[Progress, IsCancelled], _Readable]], Awaitable[_Readable]]
+RunJob = Callable[[Callable[[Progress], _Readable]], Awaitable[_Readable]]
 """Runs the slow part of opening in a thread, and can show its progress."""
 _SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: None)
 
@@ -93,11 +92,11 @@ class Opener:
         """
         find = self._rebuild if reanalyzes else self._find_readable
 
-        def work(progress: Progress, is_cancelled: IsCancelled) -> _Readable:
+        def work(progress: Progress) -> _Readable:
             try:
-                return find(path, now_ns, progress, is_cancelled)
+                return find(path, now_ns, progress)
             except (RecordingError, sqlite3.OperationalError):
-                if is_cancelled():  # that interrupts SQLite, which looks like a failure
+                if is_cancelled.get()():  # that interrupts SQLite, which looks like a failure
                     raise CancelledError from None
                 raise
 
@@ -111,26 +110,24 @@ class Opener:
             raise unreadable(path, error) from error
         return replay, found.warning
 
-    def _find_readable(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
+    def _find_readable(self, path: Path, now_ns: int, progress: Progress) -> _Readable:
         try:
             with open_reader(path) as reader:
                 if reader.lacks_events():
-                    return self._rebuild(path, now_ns, progress, is_cancelled)
+                    return self._rebuild(path, now_ns, progress)
                 if _is_intact(reader):
                     manifest, remark = read_manifest(reader), version_remark(reader)
                     found = _Readable(path, manifest)
                     return replace(found, warning=remark) if remark == _LATER else found
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
-        copy = self._rebuild(path, now_ns, progress, is_cancelled)
+        copy = self._rebuild(path, now_ns, progress)
         return replace(copy, warning=f"{path} is damaged. {_COPY}", remark="")
 
-    def _rebuild(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
+    def _rebuild(self, path: Path, now_ns: int, progress: Progress) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
-        manifest = rebuild(
-            path, target, Creator(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled
-        )
+        manifest = rebuild(path, target, now_ns, progress=progress)
         return _Readable(target, manifest, remark=f"Judged again. {_COPY}")
 
 

@@ -1,13 +1,14 @@
 """Saves, trims, joins and rebuilds recordings. Each call can take a long time, so run it in a thread.
 
-A new recording gets its name only when it is complete. After an error, nothing is left of it.
+A new recording gets its name only when it is complete. After an error, nothing is left of it. Cancelling also
+interrupts SQLite, so a cancelled call can raise `RecordingError` instead of `CancelledError`.
 
 `rebuild` derives the events again, for `--reanalyze` and for a damaged recording.
 """
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -45,43 +46,29 @@ from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
 
 
-@dataclass(frozen=True)
-class Creator:
-    """Which version creates a recording, and when, for the manifest.
-
-    Attributes:
-        program: The version of this program, from `program_version()`.
-    """
-
-    program: str
-    now_ns: EpochNs
-
-
 def save(
     source: Path,
     target: Path,
-    creator: Creator,
+    now_ns: EpochNs,
     *,
     since_ns: EpochNs | None = None,
     until_ns: EpochNs | None = None,
     progress: Callable[[float], None] = lambda _done: None,
-    is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
     """Save a time range as a new recording, and return its manifest. This blocks.
 
     Args:
         source: A recording, or a journal that may be written meanwhile.
         target: The file to write. It appears only when it is complete.
-        creator: The version and time for the manifest.
+        now_ns: The current time, for the manifest.
         since_ns: The earliest time of receipt; None for no limit.
         until_ns: The exclusive end; None for no limit.
         progress: Is called with 0 to 1, in the calling thread, many times per second.
-        is_cancelled: Is polled in the same way.
 
     Raises:
         NothingRecordedError: The range has no data.
         RecordingError: A file cannot be read or written, or `target` is `source`. The message is for the user.
-        CancelledError: `is_cancelled` returned True.
+        CancelledError: The job of this thread was cancelled.
     """
     within = Within(since_ns, until_ns)
     with ExitStack() as stack:
@@ -89,36 +76,30 @@ def save(
         slices = time_slices(reader, within)
         if not slices:
             raise NothingRecordedError(_empty(source, has_bounds=since_ns is not None or until_ns is not None))
-        work = Progress(_size(slices), progress, is_cancelled)
+        work = Progress(_size(slices), progress)
         parts = [copy_part_of(reader, time_slice, work.advance) for time_slice in slices]
         new = stack.enter_context(new_recording(target))
         _copy(new, reader, parts, work)
         _copy_gaps_and_notes(new, reader, parts, within)
         Writer(new.connection).describe(cluster_meta(reader.meta()))
-        return _finished(new, creator, work)
+        return _finished(new, now_ns, work)
 
 
 def concatenate(
-    sources: Sequence[Path],
-    target: Path,
-    creator: Creator,
-    *,
-    progress: Callable[[float], None] = lambda _done: None,
-    is_cancelled: Callable[[], bool] = lambda: False,
+    sources: Sequence[Path], target: Path, now_ns: EpochNs, progress: Callable[[float], None] = lambda _done: None
 ) -> Manifest:
     """Join parts of one cluster's history into a new recording, and return its manifest. This blocks.
 
     Args:
         sources: Recordings of time ranges that do not overlap, in any order.
         target: The file to write. It appears only when it is complete.
-        creator: The version and time for the manifest.
+        now_ns: The current time, for the manifest.
         progress: Is called with 0 to 1, in the calling thread.
-        is_cancelled: Is polled in the same way.
 
     Raises:
         NothingRecordedError: The sources have no data.
         RecordingError: A file cannot be read or written, or `target` is a source.
-        CancelledError: `is_cancelled` returned True.
+        CancelledError: The job of this thread was cancelled.
     """
     with ExitStack() as stack:
         readers = [stack.enter_context(_reading(source, target)) for source in sources]
@@ -128,7 +109,7 @@ def concatenate(
         # If the clock was set, only the recorder's own numbers have the order.
         was_clock_set = any(time_slice.run.clock_change_ns is not None for _reader, time_slice in slices)
         slices.sort(key=lambda found: found[1].first_seq if was_clock_set else found[1].first_ns)
-        work = Progress(_size([time_slice for _reader, time_slice in slices]), progress, is_cancelled)
+        work = Progress(_size([time_slice for _reader, time_slice in slices]), progress)
         new = stack.enter_context(new_recording(target))
         copied: list[tuple[JournalReader, CopyPart]] = []
         for reader, time_slice in slices:
@@ -140,7 +121,7 @@ def concatenate(
         for reader in readers:
             _copy_gaps_and_notes(new, reader, [part for source, part in copied if source is reader], Within())
         Writer(new.connection).describe(cluster_meta(copied[-1][0].meta()))
-        return _finished(new, creator, work)
+        return _finished(new, now_ns, work)
 
 
 RunKey = tuple[int, str]
@@ -197,8 +178,8 @@ def _copy_gaps_and_notes(new: NewFile, reader: JournalReader, parts: Sequence[Co
         copy_notes(new.connection, notes_within(reader, within), parts)
 
 
-def _finished(new: NewFile, creator: Creator, work: Progress) -> Manifest:
-    manifest = new.finish(creator.program, creator.now_ns)
+def _finished(new: NewFile, now_ns: EpochNs, work: Progress) -> Manifest:
+    manifest = new.finish(now_ns)
     work.finish()
     return manifest
 
@@ -302,37 +283,31 @@ def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known
 
 
 def rebuild(
-    source: Path,
-    target: Path,
-    creator: Creator,
-    *,
-    progress: Callable[[float], None] = lambda _done: None,
-    is_cancelled: Callable[[], bool] = lambda: False,
+    source: Path, target: Path, now_ns: EpochNs, progress: Callable[[float], None] = lambda _done: None
 ) -> Manifest:
     """Make a new recording by deriving all events again, and return its manifest. This blocks.
 
     Args:
         source: The recording whose observations, gaps and notes are used.
         target: The file to write. It appears only when it is complete.
-        creator: The version and time for the manifest.
+        now_ns: The current time, for the manifest.
         progress: Is called with 0 to 1, in the calling thread.
-        is_cancelled: Is polled in the same way.
 
     Raises:
         RecordingError: A file or an observation cannot be read or written, or `target` is `source`.
-        CancelledError: `is_cancelled` returned True.
+        CancelledError: The job of this thread was cancelled.
     """
     if target.exists() and target.samefile(source):
         raise RecordingError(f"{target} is the source recording. Choose another file name.")
     with open_reader(source) as reader, new_recording(target) as new:
         with reading(source), reader.snapshot():
             slices = time_slices(reader, Within())
-            work = Progress(_size(slices), progress, is_cancelled)
+            work = Progress(_size(slices), progress)
             writer = Writer(new.connection)
             refold_slices(writer, reader, slices, work.advance)
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
-        return _finished(new, creator, work)
+        return _finished(new, now_ns, work)
 
 
 def _detach_notes(new: NewFile) -> None:

@@ -73,7 +73,7 @@ def _giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], N
 
 
 async def run_with_progress(
-    work: Callable[[Progress, IsCancelled], T],
+    work: Callable[[Progress], T],
     *,
     progress: Progress,
     should_stop: IsCancelled = lambda: False,
@@ -81,8 +81,8 @@ async def run_with_progress(
     """Run `work` with `in_thread`, and return its result.
 
     Args:
-        work: Receives two functions, and should call both many times per second: the first with its progress from 0 to
-            1, the second to find out whether to stop.
+        work: Receives a function to call with its progress from 0 to 1. It should call that function, and check
+            `is_cancelled`, many times per second.
         progress: Called in the event loop with the progress, up to about 20 times per second.
         should_stop: Returns True if the work should stop although this task was not cancelled. It is called in the
             thread.
@@ -97,4 +97,4 @@ async def run_with_progress(
             last_report_s = now_s
             loop.call_soon_threadsafe(progress, done)
 
-    return await in_thread(lambda: work(report_progress, is_cancelled.get()), should_stop)
+    return await in_thread(lambda: work(report_progress), should_stop)

@@ -23,10 +23,9 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress
-from helios_desktop.core.system.version import program_version
+from helios_desktop.core.system.threads import Progress
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, radio_rows
@@ -78,7 +77,7 @@ REPORT: Final = FileKind(
     ".html",
 )
 
-WriteSpan = Callable[[BoundsNs, Path, Progress, IsCancelled], str]
+WriteSpan = Callable[[BoundsNs, Path, Progress], str]
 """Writes the file for a time range, like a `Write`."""
 
 
@@ -174,20 +173,11 @@ def time_span_options(
     return tuple(found)
 
 
-def save_recording(source: Path, span: BoundsNs, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
+def save_recording(source: Path, span: BoundsNs, path: Path, progress: Progress) -> str:
     """Save a part of the journal or recording `source`. The other arguments and the result are a `WriteSpan`'s."""
     if path.resolve() == source.resolve():
         raise RecordingError("This is the open recording. Choose another name.")
-    creator = Creator(program_version(), time.time_ns())
-    manifest = save(
-        source,
-        path,
-        creator,
-        since_ns=span[0],
-        until_ns=span[1],
-        progress=progress,
-        is_cancelled=is_cancelled,
-    )
+    manifest = save(source, path, time.time_ns(), since_ns=span[0], until_ns=span[1], progress=progress)
     return f"Saved {count_text(manifest.events, 'event')} to {path} ({size_text(path.stat().st_size)})."
 
 
@@ -198,7 +188,6 @@ def save_report(
     span: BoundsNs,
     path: Path,
     progress: Progress,
-    is_cancelled: IsCancelled,
 ) -> str:
     """Write an incident report, and return the sentence to show.
 
@@ -209,7 +198,6 @@ def save_report(
         span: The time range that the report covers.
         path: The HTML file to write.
         progress: Called with the progress, from 0 to 1.
-        is_cancelled: Returns True if the writing should stop.
     """
     # The report module is slow to import, and rarely needed.
     from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
@@ -219,7 +207,6 @@ def save_report(
         source,
         zone=zone,
         progress=progress,
-        is_cancelled=is_cancelled,
         since_ns=span[0],
         until_ns=span[1],
         about=description.incident.key if description is not None and span == description.range_ns else None,

@@ -27,7 +27,7 @@ from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.tasks import LatestTask, Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress, in_thread
+from helios_desktop.core.system.threads import Progress, in_thread
 from helios_desktop.core.timeline.filter_text import filter_text
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind
 from helios_desktop.qt.view import ViewContext
@@ -288,10 +288,8 @@ def _as_table(lines: Sequence[str]) -> str:
     )
 
 
-def _export(
-    source: EventSource, request: ExportRequest, path: Path, progress: Progress, is_cancelled: IsCancelled
-) -> str:
-    exported = write_export(path, source, request, progress=progress, is_cancelled=is_cancelled)
+def _export(source: EventSource, request: ExportRequest, path: Path, progress: Progress) -> str:
+    exported = write_export(path, source, request, progress=progress)
     rows = count_text(exported.count, "row" if request.format.has_rows else "raw message")
     done = f"Exported {rows} to {path}"
     return f"{done}. {exported.warning}" if exported.warning else done

@@ -76,14 +76,13 @@ class ProgressDialog(ModalDialog):
             self.hide()
             self.deleteLater()
 
-    async def run(self, work: Callable[[Progress, IsCancelled], T], should_stop: IsCancelled) -> T:
+    async def run(self, work: Callable[[Progress], T], should_stop: IsCancelled) -> T:
         """Run `work` in a thread, return its result, and delete the dialog. The dialog only opens after `DELAY_MS`.
 
         Cancelling only asks `work` to stop. Exceptions from `work` propagate.
 
         Args:
-            work: Is given a function to call with its progress from 0 to 1, and a function that returns whether to
-                stop.
+            work: Is given a function to call with its progress from 0 to 1.
             should_stop: Returns whether to stop for another reason than *Cancel*.
         """
         timer = QTimer(self, singleShot=True)

@@ -25,7 +25,7 @@ from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import Progress, run_with_progress
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import make_button
@@ -35,7 +35,7 @@ from helios_desktop.qt.widgets.labels import make_note, show_kind
 _PROGRESS_STEPS: Final = 1_000
 _NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")
 
-Write = Callable[[Path, Progress, IsCancelled], str]
+Write = Callable[[Path, Progress], str]
 """Writes the file in a thread, reports its progress, and checks whether it was cancelled. Returns the sentence to show.
 
 Raises `ExportError` or `RecordingError` with a sentence, or `CancelledError`.

@@ -14,7 +14,7 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording
 from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
 from helios_desktop.core.system.tasks import in_background
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
@@ -98,7 +98,7 @@ async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
 ) -> None:
     whole, part = tmp_path / "a.helios", tmp_path / "part.helios"
     write_journal(whole, observations)
-    save(whole, part, Creator("0.1.0", 0), since_ns=observations[-1].received_ns - 5 * NS)
+    save(whole, part, 0, since_ns=observations[-1].received_ns - 5 * NS)
     assert await show(part) == await show(whole, bounds=TimeRange(since=BeforeEnd(5 * NS)))
 
 

@@ -26,7 +26,7 @@ async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypa
         return run_async(view, headless=True, size=(120, 40), auto_pilot=press_keys)
 
     monkeypatch.setattr(TerminalView, "run_async", run_headless)
-    path = as_recording([REAL / "stops.tar.xz"], tmp_path, lambda _done: None, lambda: False)
+    path = as_recording([REAL / "stops.tar.xz"], tmp_path, lambda _done: None)
     assert await show_recording_view(path) == 0
     overview, why = screens
     assert "1 incident" in overview

@@ -21,6 +21,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
 from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from helios_desktop.core.timeline.row import Query
+from tests.support.cancelling import cancelled_if
 from tests.support.files import names_in
 from tests.support.journals import NS, START_NS, events_from, frame, in_memory, write_journal
 from tests.support.systems import posix_files
@@ -35,13 +36,12 @@ def write(
     file_format: Format,
     *,
     progress: Callable[[float], None] = lambda _done: None,
-    is_cancelled: Callable[[], bool] = lambda: False,
     zone: tzinfo | None = UTC,
     event_filter: EventFilter = NO_START,
 ) -> int:
     source = events if isinstance(events, EventSource) else EventSource(None, in_memory(events), "Demo", dropped=3)
     wanted = ExportRequest(file_format, EXPORTED_NS, Query(filter=event_filter), zone)
-    return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled).count
+    return write_export(path, source, wanted, progress=progress).count
 
 
 @pytest.fixture
@@ -146,14 +146,8 @@ def test_cancelled_export_leaves_the_old_file(tmp_path: Path, many: list[Event],
     path = tmp_path / "out"
     path.write_text("old")
     reported: list[float] = []
-    with pytest.raises(ExportCancelled):
-        write(
-            path,
-            many,
-            file_format,
-            progress=reported.append,
-            is_cancelled=lambda: bool(reported) and reported[-1] > 0.5,
-        )
+    with cancelled_if(lambda: bool(reported) and reported[-1] > 0.5), pytest.raises(ExportCancelled):
+        write(path, many, file_format, progress=reported.append)
     assert 0.5 < reported[-1] < 1
     assert names_in(tmp_path) == ["out"]
     assert path.read_text("utf-8") == "old"

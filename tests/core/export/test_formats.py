@@ -28,7 +28,7 @@ from tests.tools.sequences.recording import RECORDINGS, read_recording
 def lines_of(recording: Path, file_format: Format, query: Query) -> list[str]:
     """Return the lines of the exported file, without its header."""
     path, request = recording.with_name("out"), ExportRequest(file_format, 0, query)
-    write_export(path, EventSource(recording), request, progress=lambda _done: None, is_cancelled=lambda: False)
+    write_export(path, EventSource(recording), request, progress=lambda _done: None)
     return (
         path.read_text("utf-8")
         .rpartition(TABLE_HEAD)[2]

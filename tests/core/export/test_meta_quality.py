@@ -10,7 +10,7 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Capabilities
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.timeline.row import Query
 from helios_desktop.core.timeline.timeline import LiveUpdate
@@ -38,7 +38,7 @@ def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> No
     driver.wait(60)
     whole, part = tmp_path / "whole.helios", tmp_path / "part.helios"
     record(whole, driver.observations)
-    save(whole, part, Creator("test", driver.now_ns), since_ns=driver.now_ns - 20 * NS)
+    save(whole, part, driver.now_ns, since_ns=driver.now_ns - 20 * NS)
     for path, gaps in ((whole, 1), (part, 0)):
         with JournalReader(path) as reader:
             assert [len(state.gaps) for state in states_of(reader, EVERYTHING)] == [gaps]

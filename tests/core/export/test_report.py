@@ -24,6 +24,7 @@ from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_desktop.etcd.rules import procedures
+from tests.support.cancelling import cancelled_if
 from tests.support.etcd.captures import observations as etcd_observations
 from tests.support.etcd.polled import without_metrics
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
@@ -333,15 +334,9 @@ def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: p
 def test_cancelled_report_leaves_the_old_file(stopped: Path, tmp_path: Path) -> None:
     path = tmp_path / "report.html"
     path.write_text("the old one")
-    calls = 0
-
-    def is_cancelled() -> bool:
-        nonlocal calls
-        calls += 1
-        return calls > 3
-
-    with pytest.raises(ExportCancelled):
-        write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=is_cancelled)
+    shares: list[float] = []
+    with cancelled_if(lambda: len(shares) > 3), pytest.raises(ExportCancelled):
+        write_report(path, stopped, zone=UTC, progress=shares.append)
     assert [(path.name, path.read_text("utf-8")) for path in tmp_path.iterdir()] == [("report.html", "the old one")]
 
 
@@ -355,7 +350,7 @@ def test_progress_rises_to_one(stopped: Path) -> None:
 def test_read_and_write_errors_name_the_cause(stopped: Path, tmp_path: Path) -> None:
     nowhere = tmp_path / "none" / "report.html"
     with pytest.raises(ExportError, match="folder does not exist"):
-        write_report(nowhere, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False)
+        write_report(nowhere, stopped, zone=UTC, progress=lambda _share: None)
     foreign = tmp_path / "foreign.helios"
     foreign.write_text("no recording")
     with pytest.raises(RecordingError, match=re.escape(str(foreign))):
@@ -366,7 +361,7 @@ def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
     before = stopped.read_bytes()
     for path in (stopped, Path(f"{stopped}-wal")):
         with pytest.raises(ExportError, match="is the source recording"):
-            write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False)
+            write_report(path, stopped, zone=UTC, progress=lambda _share: None)
     assert stopped.read_bytes() == before
     assert not Path(f"{stopped}-wal").exists()
 

@@ -78,7 +78,7 @@ def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
 def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> None:
     name, lines = min(real_lines("stops").items())
     (tmp_path / name).write_bytes(b"".join(line for line in lines if b'"ts":"2026-12-25T18:32:' in line[:60]))
-    path = as_recording([tmp_path / name], tmp_path, lambda _done: None, lambda: False)
+    path = as_recording([tmp_path / name], tmp_path, lambda _done: None)
     page = report(path, until_ns=int(datetime(2026, 12, 25, 18, 32, 22, tzinfo=UTC).timestamp()) * NS)
     assert page.one("h1").text == "No incidents in the logs"
     assert findings(page)["Writes"] == "Logs do not show whether writes worked."

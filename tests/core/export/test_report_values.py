@@ -35,9 +35,7 @@ def peak_bytes(path: Path, observations: int) -> int:
     gc.collect()
     tracemalloc.start()
     try:
-        write_report(
-            path.with_suffix(".html"), path, zone=UTC, progress=lambda _share: None, is_cancelled=lambda: False
-        )
+        write_report(path.with_suffix(".html"), path, zone=UTC, progress=lambda _share: None)
         return tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

@@ -76,7 +76,7 @@ def assert_is_expected(path: Path) -> None:
 def test_export(night: Path, file_format: Format) -> None:
     path = night.with_name(f"{file_format.name.lower()}{file_format.suffix}")
     request = ExportRequest(file_format, START_NS + 300 * NS, Query(filter=RANGE), ZONE)
-    write_export(path, EventSource(night), request, progress=lambda _done: None, is_cancelled=lambda: False)
+    write_export(path, EventSource(night), request, progress=lambda _done: None)
     assert_is_expected(path)
 
 
@@ -89,7 +89,7 @@ def test_filtered_export_says_what_it_has(night: Path) -> None:
     path = night.with_name("filtered.md")
     query = Query(frozenset({RowKind.ERRORS, RowKind.ELECTIONS}), parse_filter("node:node1,node2 -before"))
     request = ExportRequest(Format.MARKDOWN, START_NS + 300 * NS, query, ZONE)
-    write_export(path, EventSource(night), request, progress=lambda _done: None, is_cancelled=lambda: False)
+    write_export(path, EventSource(night), request, progress=lambda _done: None)
     assert_is_expected(path)
 
 

@@ -113,7 +113,7 @@ def test_line_pointer_table_and_report_have_the_samples(
         path = Path(folder, "journal")
         rates = [rate for at_s, rate in record(path, runs).items() if since_s <= at_s <= since_s + length_s]
         graph = asyncio.run(shown(path, scale, is_replay=is_replay))
-        job = Job(lambda _done: None, lambda: False)
+        job = Job(lambda _done: None)
         with read_range(path, *curves.span, job) as recorded:
             recorded.fill([curves], job)
     table = graph_table({line.line.name: line.visible for line in graph.lines}, TimeStyle.UTC, ",")
@@ -144,7 +144,7 @@ def test_no_line_crosses_the_time_between_two_runs(tmp_path: Path, closed_s: int
     assert (joins[:-1] == (np.diff(y) == 0)).all()
     graph.read(graph.sample_time(START_NS + (55 + closed_s // 2) * NS))
     assert not graph.current
-    curves, job = Curves((scale.since_ns, scale.until_ns), [COMMIT_RATE]), Job(lambda _done: None, lambda: False)
+    curves, job = Curves((scale.since_ns, scale.until_ns), [COMMIT_RATE]), Job(lambda _done: None)
     with read_range(path, *curves.span, job) as recorded:
         recorded.fill([curves], job)
     ((_definition, ((_line, curve),)),) = curves.graphs(graph.data.state)

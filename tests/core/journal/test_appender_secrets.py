@@ -19,7 +19,7 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.log_file import logging_to
 from helios_gateway.demo.embedded_gateway import embedded_gateway
-from tests.core.journal.life import CREATOR
+from tests.core.journal.life import CREATED_NS
 from tests.support.monitors import MonitorLog, recording_to
 from tests.tools.go_gateway.gateway import RealGateway
 
@@ -64,7 +64,7 @@ def files_with_any(folder: Path, secrets: list[str]) -> list[tuple[str, str]]:
 
 def save_all(journal: Path, frames: int) -> None:
     """Save a recording with and without real host names."""
-    save(journal, journal.with_suffix(".helios"), CREATOR)
+    save(journal, journal.with_suffix(".helios"), CREATED_NS)
     for path in journal.parent.glob("*.helios"):
         with JournalReader(path) as reader:
             assert sum(item.kind is Kind.FRAME for _seq, item in reader.observations()) == frames

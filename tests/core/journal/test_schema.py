@@ -14,7 +14,7 @@ from helios_desktop.core.journal.database import open_journal, open_to_read
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import set_aside
-from helios_desktop.core.recordings.saving import Creator, rebuild
+from helios_desktop.core.recordings.saving import rebuild
 from tests.core.journal.recording import a_run, read, recording
 from tests.support.systems import assert_mode
 
@@ -27,7 +27,7 @@ def test_file_of_an_earlier_format_gets_one_message_and_is_unchanged(tmp_path: P
     with pytest.raises(RecordingError, match=message):
         check_recording(path)
     with pytest.raises(RecordingError, match=message):
-        rebuild(path, tmp_path / "new.helios", Creator("test", 1))
+        rebuild(path, tmp_path / "new.helios", 1)
     assert path.read_bytes() == EARLIER.read_bytes()
 
 
@@ -119,7 +119,7 @@ async def test_missing_fts5_is_named_and_no_file_is_changed(tmp_path: Path, requ
     with pytest.raises(RecordingError, match=message):
         check_recording(path)
     with pytest.raises(RecordingError, match=message):
-        rebuild(path, tmp_path / "new.helios", Creator("test", 1))
+        rebuild(path, tmp_path / "new.helios", 1)
     appender = JournalAppender(path, a_run())
     await appender.open()
     await appender.close()

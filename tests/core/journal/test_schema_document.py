@@ -15,7 +15,7 @@ from msgspec.structs import fields
 from helios_desktop.core.journal.manifest import Manifest, MissingSpan
 from helios_desktop.core.journal.schema import APPLICATION_ID, VERSION, create
 from helios_desktop.core.recordings.saving import save
-from tests.core.journal.life import CREATOR, life, record
+from tests.core.journal.life import CREATED_NS, life, record
 
 DOCUMENT: Final = (Path(__file__).parents[3] / "docs/reference/recording-format.md").read_text("utf-8")
 EXAMPLES: Final = re.findall(r"```sql\n(.*?)```", DOCUMENT, re.DOTALL)
@@ -38,7 +38,7 @@ def tables() -> Iterator[tuple[str, str]]:
 def recording(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("format")
     record(folder / "prod.journal", list(life(1, 400)))
-    save(folder / "prod.journal", folder / "prod.helios", CREATOR)
+    save(folder / "prod.journal", folder / "prod.helios", CREATED_NS)
     return folder / "prod.helios"
 
 

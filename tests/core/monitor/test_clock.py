@@ -26,7 +26,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.state_at import position_at
 from tests.core.monitor.constants import CONFIG, START_NS
 
@@ -159,7 +159,7 @@ async def test_recording_continues_after_a_clock_change(appender: JournalAppende
         at_ns = START_NS + 15 * NS + by_ns
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
         assert (state.now_ns, state.leaderships[-1].since_ns) == (at_ns, START_NS + NS + by_ns)
-    saved = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), Creator("test", 0))
+    saved = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), 0)
     assert saved.gaps == ()
     assert saved.last_ns == START_NS + 20 * NS + by_ns
     assert LeaderChange(None, "node1", 5) in [event.body for event in machine.events]

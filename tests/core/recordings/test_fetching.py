@@ -28,7 +28,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from tests.support import reports as reported
@@ -81,7 +81,7 @@ class Pair:
         if not self.is_reachable and self.refuses.random() < 0.3:
             raise CallError(Failure(Cause.REFUSED))
         try:
-            save(self.gateway, target, Creator("0.1.0", 0), since_ns=since_ns, until_ns=until_ns)
+            save(self.gateway, target, 0, since_ns=since_ns, until_ns=until_ns)
         except NothingRecordedError:
             return False
         return True

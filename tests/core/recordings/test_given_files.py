@@ -7,6 +7,7 @@ import pytest
 from helios_desktop.api import read_recording
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
+from tests.support.cancelling import cancelled_if
 from tests.support.etcd.real_logs import REAL
 from tests.support.systems import assert_mode
 
@@ -24,10 +25,10 @@ def test_content_decides_between_our_journal_and_that_of_systemd(tmp_path: Path)
 
 
 def test_recording_of_logs_is_private_and_can_be_cancelled(tmp_path: Path) -> None:
-    with pytest.raises(CancelledError):
-        as_recording([STOPS], tmp_path, lambda _done: None, lambda: True)
+    with cancelled_if(lambda: True), pytest.raises(CancelledError):
+        as_recording([STOPS], tmp_path, lambda _done: None)
     assert not any(path.is_file() for path in tmp_path.rglob("*"))
-    path = as_recording([STOPS], tmp_path, lambda _done: None, lambda: False)
+    path = as_recording([STOPS], tmp_path, lambda _done: None)
     assert_mode(path.parent, 0o700)
 
 

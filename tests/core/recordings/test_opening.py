@@ -24,7 +24,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.opening import Opener
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.net.credentials import Credentials
 from tests.support.journal_checks import damage_page_of
 from tests.tools.benchmarks.store_server import guide_message
@@ -58,7 +58,7 @@ def content_of(path: Path) -> bytes:
 async def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("original")
     await recorded(folder / "a.journal")
-    save(folder / "a.journal", folder / "a.helios", Creator("test", BEGIN_NS))
+    save(folder / "a.journal", folder / "a.helios", BEGIN_NS)
     return folder / "a.helios"
 
 

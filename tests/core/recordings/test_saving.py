@@ -25,10 +25,11 @@ from helios_desktop.core.journal.writer import RecordingGap, Writer
 from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.recordings.state_at import position_at, state_at_time
+from helios_desktop.core.system.version import program_version
 from tests.core.journal.life import (
     ABOUT,
     BEGIN_NS,
-    CREATOR,
+    CREATED_NS,
     NS,
     append,
     kept_in,
@@ -36,6 +37,7 @@ from tests.core.journal.life import (
     record,
     state_after,
 )
+from tests.support.cancelling import cancelled_if
 from tests.support.examples import examples
 from tests.support.journal_checks import check_whole, damage_page_of
 
@@ -61,7 +63,7 @@ def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.slow
 def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
-    manifest = save(journal, target, CREATOR)
+    manifest = save(journal, target, CREATED_NS)
     assert kept_in(target) == kept_in(journal)
     with JournalReader(target) as reader, JournalReader(journal) as source:
         assert read_manifest(reader) == manifest
@@ -76,7 +78,7 @@ def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path)
     assert manifest.observations == len(kept_in(journal).observations)
     assert manifest.events == len(kept_in(journal).events)
     assert manifest.notes == 2
-    assert (manifest.program, manifest.created_ns) == (CREATOR.program, CREATOR.now_ns)
+    assert (manifest.program, manifest.created_ns) == (program_version(), CREATED_NS)
     assert manifest.gaps == (
         MissingSpan(BEGIN_NS + 5 * NS, BEGIN_NS + 6 * NS, "disk full", 3),
         MissingSpan(FIRST_LIFE[-1].received_ns, SECOND_LIFE[0].received_ns, "not recording"),
@@ -85,7 +87,7 @@ def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path)
 
 def test_recording_is_a_single_valid_sqlite_file(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
-    save(journal, target, CREATOR)
+    save(journal, target, CREATED_NS)
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
     with closing(sqlite3.connect(target)) as connection:
         assert connection.execute("PRAGMA application_id").fetchone() == (APPLICATION_ID,)
@@ -106,9 +108,9 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
         target = Path(made) / "part.helios"
         if not expected.observations:
             with pytest.raises(RecordingError, match="no data in this time range"):
-                save(journal, target, CREATOR, since_ns=since_ns, until_ns=until_ns)
+                save(journal, target, CREATED_NS, since_ns=since_ns, until_ns=until_ns)
             return
-        save(journal, target, CREATOR, since_ns=since_ns, until_ns=until_ns)
+        save(journal, target, CREATED_NS, since_ns=since_ns, until_ns=until_ns)
         assert kept_in(target) == expected
         with closing(sqlite3.connect(target)) as connection:
             check_whole(connection)
@@ -123,7 +125,7 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
 def has_saved(journal: Path, target: Path, within: Within) -> bool:
     """Save a range. Return False if it has no data."""
     try:
-        save(journal, target, CREATOR, since_ns=within.since_ns, until_ns=within.until_ns)
+        save(journal, target, CREATED_NS, since_ns=within.since_ns, until_ns=within.until_ns)
     except RecordingError:
         return False
     return True
@@ -145,7 +147,7 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
         if is_second_first:
             sources.reverse()
         target = Path(made) / "joined.helios"
-        manifest = concatenate(sources, target, CREATOR)
+        manifest = concatenate(sources, target, CREATED_NS)
         whole = kept_in(journal)
         assert kept_in(target) == whole
         assert manifest.observations == len(whole.observations)
@@ -164,9 +166,9 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
 @pytest.mark.slow
 def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) -> None:
     since_ns, until_ns = FIRST_LIFE[50].received_ns, SECOND_LIFE[50].received_ns
-    save(journal, tmp_path / "all.helios", CREATOR, since_ns=FIRST_LIFE[30].received_ns)
-    save(tmp_path / "all.helios", tmp_path / "less.helios", CREATOR, since_ns=since_ns, until_ns=until_ns)
-    save(journal, tmp_path / "direct.helios", CREATOR, since_ns=since_ns, until_ns=until_ns)
+    save(journal, tmp_path / "all.helios", CREATED_NS, since_ns=FIRST_LIFE[30].received_ns)
+    save(tmp_path / "all.helios", tmp_path / "less.helios", CREATED_NS, since_ns=since_ns, until_ns=until_ns)
+    save(journal, tmp_path / "direct.helios", CREATED_NS, since_ns=since_ns, until_ns=until_ns)
     assert kept_in(tmp_path / "less.helios") == kept_in(tmp_path / "direct.helios")
     with JournalReader(tmp_path / "less.helios") as less, JournalReader(tmp_path / "direct.helios") as direct:
         assert less.runs() == direct.runs()
@@ -176,8 +178,8 @@ def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) 
 
 
 def test_trimmed_recording_has_the_notes_and_gaps_of_its_range(journal: Path, tmp_path: Path) -> None:
-    save(journal, tmp_path / "early.helios", CREATOR, until_ns=BEGIN_NS + 3 * NS)
-    save(journal, tmp_path / "late.helios", CREATOR, since_ns=SECOND_LIFE[40].received_ns)
+    save(journal, tmp_path / "early.helios", CREATED_NS, until_ns=BEGIN_NS + 3 * NS)
+    save(journal, tmp_path / "late.helios", CREATED_NS, since_ns=SECOND_LIFE[40].received_ns)
     with JournalReader(tmp_path / "early.helios") as early, JournalReader(tmp_path / "late.helios") as late:
         assert [note.text for note in early.notes()] == ["here it began"]
         assert [note.text for note in late.notes()] == ["odd"]
@@ -205,7 +207,7 @@ def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
     path, target = retained, tmp_path / "all.helios"
     left = kept_in(path)
     assert 0 < len(left.observations) < 1_000
-    manifest = save(path, target, CREATOR)
+    manifest = save(path, target, CREATED_NS)
     assert manifest.observations == len(left.observations)
     assert [gap.reason for gap in manifest.gaps] == 2 * ["let go"]
     for gap in manifest.gaps:
@@ -234,7 +236,7 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
                 append(writer, SECOND_LIFE)
                 written.append(1)
 
-        save(path, tmp_path / "all.helios", CREATOR, progress=write_on)
+        save(path, tmp_path / "all.helios", CREATED_NS, progress=write_on)
     assert written
     assert kept_in(tmp_path / "all.helios") == before
     assert len(kept_in(path).observations) == len(before.observations) + len(SECOND_LIFE)
@@ -242,7 +244,7 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
 
 def test_save_reports_progress(journal: Path, tmp_path: Path) -> None:
     steps: list[float] = []
-    save(journal, tmp_path / "all.helios", CREATOR, progress=steps.append)
+    save(journal, tmp_path / "all.helios", CREATED_NS, progress=steps.append)
     assert steps == sorted(steps)
     assert steps[-1] == 1.0
 
@@ -251,14 +253,9 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -
     target = tmp_path / "all.helios"
     target.write_text("what was there")
     begun: list[float] = []
-    with pytest.raises(CancelledError):
-        save(
-            journal,
-            target,
-            CREATOR,
-            progress=begun.append,
-            is_cancelled=lambda: bool(begun),
-        )
+    # If the reader notices the cancellation first, it fails to read.
+    with cancelled_if(lambda: bool(begun)), pytest.raises((CancelledError, RecordingError)):
+        save(journal, target, CREATED_NS, progress=begun.append)
     assert begun
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
     assert target.read_text("utf-8") == "what was there"
@@ -274,7 +271,7 @@ def test_full_disk_is_reported_and_leaves_no_file(
 
     monkeypatch.setattr(files, "create_recording", open_on_a_small_disk)
     with pytest.raises(RecordingError) as raised:
-        save(journal, tmp_path / "all.helios", CREATOR)
+        save(journal, tmp_path / "all.helios", CREATED_NS)
     sentence = "disk full. Choose another folder, or free some disk space, and try again."
     assert str(raised.value) == f"Cannot write {tmp_path / 'all.helios'}: {sentence}"
     assert list(tmp_path.iterdir()) == []
@@ -282,17 +279,17 @@ def test_full_disk_is_reported_and_leaves_no_file(
 
 def test_missing_target_folder_is_reported(journal: Path, tmp_path: Path) -> None:
     with pytest.raises(RecordingError, match=r"Cannot write .*: the f"):
-        save(journal, tmp_path / "gone" / "all.helios", CREATOR)
+        save(journal, tmp_path / "gone" / "all.helios", CREATED_NS)
     with pytest.raises(RecordingError, match="is a folder"):
-        save(journal, tmp_path, CREATOR)
+        save(journal, tmp_path, CREATED_NS)
 
 
 def test_recording_cannot_replace_its_source(journal: Path) -> None:
     before = journal.read_bytes()
     with pytest.raises(RecordingError, match="is the source recording"):
-        save(journal, journal, CREATOR)
+        save(journal, journal, CREATED_NS)
     with pytest.raises(RecordingError, match="is the source recording"):
-        concatenate([journal], journal, CREATOR)
+        concatenate([journal], journal, CREATED_NS)
     assert journal.read_bytes() == before
 
 
@@ -304,9 +301,9 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
     parts = [tmp_path / f"{number}.helios" for number in range(3)]
     for number, part in enumerate(parts):
         since_ns = BEGIN_NS + number * 30 * NS
-        save(gateways[number % 2], part, CREATOR, since_ns=since_ns, until_ns=since_ns + 30 * NS)
+        save(gateways[number % 2], part, CREATED_NS, since_ns=since_ns, until_ns=since_ns + 30 * NS)
     joined = tmp_path / "joined.helios"
-    concatenate(parts[::-1], joined, CREATOR)
+    concatenate(parts[::-1], joined, CREATED_NS)
     assert kept_in(joined).observations == [observation for part in parts for observation in kept_in(part).observations]
     for number, part in enumerate(parts):
         at_ns = BEGIN_NS + (number * 30 + 15) * NS
@@ -316,9 +313,9 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
 
 @pytest.mark.slow
 def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path) -> None:
-    save(journal, tmp_path / "a.helios", CREATOR, until_ns=FIRST_LIFE[60].received_ns)
-    save(journal, tmp_path / "b.helios", CREATOR, since_ns=FIRST_LIFE[100].received_ns)
-    manifest = concatenate([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", CREATOR)
+    save(journal, tmp_path / "a.helios", CREATED_NS, until_ns=FIRST_LIFE[60].received_ns)
+    save(journal, tmp_path / "b.helios", CREATED_NS, since_ns=FIRST_LIFE[100].received_ns)
+    manifest = concatenate([tmp_path / "a.helios", tmp_path / "b.helios"], tmp_path / "c.helios", CREATED_NS)
     parts = [kept_in(tmp_path / name) for name in ("a.helios", "b.helios")]
     assert kept_in(tmp_path / "c.helios").observations == [item for part in parts for item in part.observations]
     hole = MissingSpan(parts[0].observations[-1].received_ns, parts[1].observations[0].received_ns, "not recording")
@@ -331,9 +328,9 @@ def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Pat
 
 
 def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:
-    save(journal, tmp_path / "whole.helios", CREATOR)
+    save(journal, tmp_path / "whole.helios", CREATED_NS)
     damage_page_of(Path(shutil.copy(tmp_path / "whole.helios", tmp_path / "damaged.helios")), "chunk", is_root=True)
     for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
         with pytest.raises(RecordingError, match=r"[/\\]damaged\.helios is damaged"):
-            concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", CREATOR)
+            concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", CREATED_NS)
     assert not (tmp_path / "both.helios").exists()

@@ -14,7 +14,8 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.opening import version_remark
 from helios_desktop.core.recordings.saving import rebuild, save
-from tests.core.journal.life import CREATOR, NS, kept_in, life, record
+from tests.core.journal.life import CREATED_NS, NS, kept_in, life, record
+from tests.support.cancelling import cancelled_if
 
 FIRST_LIFE: Final = list(life(1, 400))
 SECOND_LIFE: Final = list(life(2, 300, FIRST_LIFE[-1].received_ns + 30 * NS))
@@ -24,7 +25,7 @@ SECOND_LIFE: Final = list(life(2, 300, FIRST_LIFE[-1].received_ns + 30 * NS))
 def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("whole")
     record(folder / "prod.journal", FIRST_LIFE, SECOND_LIFE)
-    save(folder / "prod.journal", folder / "prod.helios", CREATOR)
+    save(folder / "prod.journal", folder / "prod.helios", CREATED_NS)
     numbers = sorted(kept_in(folder / "prod.helios").events)
     add_note(folder / "prod.helios", Note(1, FIRST_LIFE[0].received_ns, None, numbers[0], "first", 0))
     return folder / "prod.helios"
@@ -32,7 +33,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 def test_rebuilt_recording_has_the_same_events(whole: Path, tmp_path: Path) -> None:
-    rebuilt = rebuild(whole, tmp_path / "new.helios", CREATOR)
+    rebuilt = rebuild(whole, tmp_path / "new.helios", CREATED_NS)
     assert kept_in(tmp_path / "new.helios") == kept_in(whole)
     with JournalReader(whole) as source, JournalReader(tmp_path / "new.helios") as reader:
         assert reader.runs() == source.runs()
@@ -50,7 +51,7 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
         connection.execute("DELETE FROM event")
     with JournalReader(older) as reader:
         assert version_remark(reader)
-    rebuild(older, target, CREATOR)
+    rebuild(older, target, CREATED_NS)
     with JournalReader(target) as reader:
         assert not version_remark(reader)
     assert kept_in(target) == kept_in(whole)
@@ -61,9 +62,9 @@ def test_truncated_recording_is_refused(whole: Path, tmp_path: Path) -> None:
     damaged = tmp_path / "damaged.helios"
     damaged.write_bytes(whole.read_bytes()[: whole.stat().st_size // 2])
     with pytest.raises(RecordingError, match="is damaged"):
-        save(damaged, tmp_path / "copy.helios", CREATOR)
+        save(damaged, tmp_path / "copy.helios", CREATED_NS)
     with pytest.raises(RecordingError, match="is damaged"):
-        rebuild(damaged, tmp_path / "new.helios", CREATOR)
+        rebuild(damaged, tmp_path / "new.helios", CREATED_NS)
     assert [path.name for path in tmp_path.iterdir()] == ["damaged.helios"]
 
 
@@ -71,9 +72,9 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
     letter = tmp_path / "letter.helios"
     letter.write_text("Dear reader, this is not a database.")
     with pytest.raises(RecordingError, match="not a Helios Desktop recording"):
-        rebuild(letter, tmp_path / "new.helios", CREATOR)
+        rebuild(letter, tmp_path / "new.helios", CREATED_NS)
     with pytest.raises(RecordingError, match="is the source recording"):
-        rebuild(letter, letter, CREATOR)
+        rebuild(letter, letter, CREATED_NS)
     assert [path.name for path in tmp_path.iterdir()] == ["letter.helios"]
 
 
@@ -81,11 +82,12 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
 def test_rebuild_reports_progress_and_can_be_cancelled(whole: Path, tmp_path: Path) -> None:
     source, steps = tmp_path / "source.helios", list[float]()
     source.write_bytes(whole.read_bytes())
-    rebuild(source, tmp_path / "new.helios", CREATOR, progress=steps.append)
+    rebuild(source, tmp_path / "new.helios", CREATED_NS, progress=steps.append)
     assert steps
     assert steps == sorted(steps)
     assert steps[-1] == 1.0
     (tmp_path / "new.helios").unlink()
-    with pytest.raises(CancelledError):
-        rebuild(source, tmp_path / "new.helios", CREATOR, is_cancelled=lambda: True)
+    steps.clear()
+    with cancelled_if(lambda: bool(steps)), pytest.raises(CancelledError):
+        rebuild(source, tmp_path / "new.helios", CREATED_NS, progress=steps.append)
     assert [path.name for path in tmp_path.iterdir()] == ["source.helios"]

@@ -18,7 +18,7 @@ async def test_progress_is_reported_while_the_event_loop_runs() -> None:
         reported.append(done)
         is_reported.set()
 
-    def work(progress: Callable[[float], None], _is_cancelled: Callable[[], bool]) -> int:
+    def work(progress: Callable[[float], None]) -> int:
         progress(0.5)
         assert is_reported.wait(60)  # so the event loop is not blocked
         progress(1.0)
@@ -30,7 +30,7 @@ async def test_progress_is_reported_while_the_event_loop_runs() -> None:
 
 
 async def test_error_in_the_thread_is_raised() -> None:
-    def work(_progress: Callable[[float], None], _is_cancelled: Callable[[], bool]) -> int:
+    def work(_progress: Callable[[float], None]) -> int:
         raise ValueError("no")
 
     with pytest.raises(ValueError, match="no"):
@@ -42,9 +42,9 @@ async def test_cancelled_task_waits_for_its_thread() -> None:
     loop = asyncio.get_running_loop()
     ended = threading.Event()
 
-    def work(progress: Callable[[float], None], is_cancelled: Callable[[], bool]) -> None:
+    def work(progress: Callable[[float], None]) -> None:
         loop.call_soon_threadsafe(has_begun.set)
-        while not is_cancelled():
+        while not is_cancelled.get()():
             progress(0.0)
         ended.set()
 

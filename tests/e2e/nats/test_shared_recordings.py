@@ -19,7 +19,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats import recordings
 from helios_gateway.recorder.nats.access import NatsAccess
@@ -80,7 +80,7 @@ async def test_parts_of_several_recorders_are_joined_without_overlap(tmp_path: P
 
 
 async def test_hour_that_version_0_2_0_stored_is_found(tmp_path: Path, nats: NatsConnection) -> None:
-    save(await record(tmp_path / "a.journal", *range(10)), tmp_path / "old.helios", Creator("0.2.0", BEGIN_NS))
+    save(await record(tmp_path / "a.journal", *range(10)), tmp_path / "old.helios", BEGIN_NS)
     bucket = await nats.jetstream().create_object_store(ORDERS)
     in_chunks = ObjectMeta(options=ObjectMetaOptions(max_chunk_size=10_000))
     await bucket.put("2027-01-15T08.helios", (tmp_path / "old.helios").read_bytes(), in_chunks)

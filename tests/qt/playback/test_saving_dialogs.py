@@ -18,6 +18,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
+from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -124,8 +125,8 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
 
-    def slow_save(*_args: object, is_cancelled: Callable[[], bool], **_more: object) -> None:
-        while not is_cancelled():
+    def slow_save(*_args: object, **_more: object) -> None:
+        while not is_cancelled.get()():
             pass
         raise CancelledError
 
@@ -148,10 +149,8 @@ async def test_a_window_that_closes_ends_its_export_first(
 ) -> None:
     ended: list[Path] = []
 
-    def slow_export(
-        path: Path, *_more: object, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
-    ) -> int:
-        while not is_cancelled():
+    def slow_export(path: Path, *_more: object, progress: Callable[[float], None]) -> int:
+        while not is_cancelled.get()():
             progress(0.5)
         ended.append(path)
         raise ExportCancelled

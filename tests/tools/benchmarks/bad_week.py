@@ -27,7 +27,7 @@ from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.saving import Creator, rebuild
+from helios_desktop.core.recordings.saving import rebuild
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.process import tune
 from helios_desktop.core.timeline.row import Query, RowKind
@@ -112,15 +112,15 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
 
 def _reanalysis_s(journal: Path) -> float:
     with tempfile.TemporaryDirectory() as folder:
-        begun_s, creator = time.process_time(), Creator("benchmark", time.time_ns())
-        rebuild(journal, Path(folder, "again.helios"), creator, progress=lambda _share: None, is_cancelled=bool)
+        begun_s, created_ns = time.process_time(), time.time_ns()
+        rebuild(journal, Path(folder, "again.helios"), created_ns, progress=lambda _share: None)
         return time.process_time() - begun_s
 
 
 def _export_us(journal: Path) -> float:
     begun_s, request = time.process_time(), ExportRequest(Format.EVENTS, time.time_ns(), Query(), None)
     count = write_export(
-        journal.with_suffix(".jsonl"), EventSource(journal), request, progress=lambda _share: None, is_cancelled=bool
+        journal.with_suffix(".jsonl"), EventSource(journal), request, progress=lambda _share: None
     ).count
     return (time.process_time() - begun_s) / count * 1e6
 

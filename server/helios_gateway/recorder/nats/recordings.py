@@ -21,10 +21,9 @@ from nats.js.errors import BadObjectMetaError, NotFoundError
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.recordings.saving import Creator, concatenate, save
+from helios_desktop.core.recordings.saving import concatenate, save
 from helios_desktop.core.system.tasks import error_name
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.core.system.version import program_version
 from helios_gateway.recorder.nats.client import MALFORMED, NatsConnection
 from helios_gateway.recorder.nats.storage import FAILURES
 
@@ -289,16 +288,16 @@ def _choose(spans: Sequence[_Span]) -> list[_Span]:
 
 def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
     """Write the spans to a new file; only `own` if the others are damaged. Return False if they are empty."""
-    creator, paths = Creator(program_version(), time.time_ns()), list[Path]()
+    created_ns, paths = time.time_ns(), list[Path]()
     try:
         with tempfile.TemporaryDirectory() as folder:
             for part in _choose([*_unless_missed(own, stored), *_unless_missed(stored, own)]):
                 with suppress(NothingRecordedError):
                     path = Path(folder, f"{len(paths)}.helios")
-                    save(part.path, path, creator, since_ns=part.since_ns, until_ns=part.until_ns)
+                    save(part.path, path, created_ns, since_ns=part.since_ns, until_ns=part.until_ns)
                     paths.append(path)
             if paths:
-                concatenate(paths, target, creator)
+                concatenate(paths, target, created_ns)
     except RecordingError as error:
         if not stored:
             raise
