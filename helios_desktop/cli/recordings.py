@@ -7,9 +7,8 @@ from typing import TextIO
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.time_options import TimeRange
-from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest
-from helios_desktop.core.journal.reader import Extent
 from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
@@ -17,18 +16,15 @@ from helios_desktop.core.system.atomic_file import ExportError, check_writable
 from helios_desktop.core.system.portable import join_command
 
 
-def extent_of(path: Path) -> Extent:
-    """Return the time range and the size of a recording. Raises `CommandError` if it cannot be read."""
-    try:
-        with opened(path) as reader:
-            return reader.extent()
-    except RecordingError as error:
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
-
-
 def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
-    """Return the times of `bounds` in this recording. Raises `CommandError`, also if there is no data in between."""
-    extent = extent_of(path)
+    """Return the times of `bounds` in this recording.
+
+    Raises:
+        CommandError: The times are invalid, or there is no data in between.
+        RecordingError: The file cannot be read.
+    """
+    with opened(path) as reader:
+        extent = reader.extent()
     if bounds.is_open:
         return Within()
     first_ns, last_ns = extent.first_ns, extent.last_ns

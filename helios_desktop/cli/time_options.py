@@ -7,11 +7,12 @@ import time
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, tzinfo
-from typing import Final
+from functools import wraps
+from typing import Any, Final
 
 import click
 
-from helios_desktop.cli.options import Decorator, EtcdOption, combined
+from helios_desktop.cli.options import Callback, Decorator, EtcdOption
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
@@ -98,18 +99,24 @@ since_in_logs: Final = click.option(
     cls=EtcdOption,
     help="Begin with etcd's logs, over SSH or on a member: since a time like 10:30, or a time ago like 12h.",
 )
-since_until: Final = combined(
-    [
-        click.option(
-            "--since",
-            metavar="T",
-            type=instant,
-            help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
-            "before the end like 30m. Of a cluster, what the window has recorded is read; of etcd over SSH or on a "
-            "member, its logs.",
-        ),
-        click.option(
-            "--until", metavar="T", type=instant, help="End in a recording or a history, written like --since."
-        ),
-    ]
+_since: Final = click.option(
+    "--since",
+    metavar="T",
+    type=instant,
+    help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
+    "before the end like 30m. Of a cluster, what the window has recorded is read; of etcd over SSH or on a "
+    "member, its logs.",
 )
+_until: Final = click.option(
+    "--until", metavar="T", type=instant, help="End in a recording or a history, written like --since."
+)
+
+
+def since_until(callback: Callback) -> Callback:
+    """Add `--since` and `--until` to a command, and pass them as the `TimeRange` `bounds`."""
+
+    @wraps(callback)
+    def with_bounds(since: Instant | None, until: Instant | None, **values: Any) -> Any:
+        return callback(bounds=TimeRange(since, until), **values)
+
+    return _since(_until(with_bounds))

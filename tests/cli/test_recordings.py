@@ -20,12 +20,12 @@ from helios_desktop.cli.commands.trim import TrimOptions, trim
 from helios_desktop.cli.event_lines import line_formatter
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import run_job
-from helios_desktop.cli.recordings import extent_of, resolve_range
+from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal import database
 from helios_desktop.core.journal.appender import add_note
-from helios_desktop.core.journal.files import CancelledError
+from helios_desktop.core.journal.files import CancelledError, RecordingError, opened
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
@@ -180,8 +180,8 @@ async def test_commands_in_errors_quote_names_with_spaces(recorded: tuple[Path, 
     with pytest.raises(CommandError, match=r"info '\S+[/\\]last night.helios'”"):
         resolve_range(path, TimeRange(since=START_NS + 3600 * NS), None)
     path.write_bytes(path.read_bytes()[:5000])
-    with pytest.raises(CommandError, match=r"sqlite3 '\S+[/\\]last night.helios' .recover$"):
-        extent_of(path)
+    with pytest.raises(RecordingError, match=r"sqlite3 '\S+[/\\]last night.helios' .recover$"):
+        resolve_range(path, TimeRange(), None)
 
 
 async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err: OutputStream) -> None:
@@ -190,7 +190,8 @@ async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err:
     bounds = TimeRange(TimeOfDay(10, 30, 20), BeforeEnd(20 * NS))
     since = TimeRange(since=BeforeEnd(int(20.5 * NS)))
     assert await trim(TrimOptions(path, out, since), now_ns=START_NS, err=err) == ExitCode.SUCCESS
-    extent = extent_of(out)
+    with opened(out) as reader:
+        extent = reader.extent()
     assert extent.first_ns is not None
     assert extent.first_ns >= START_NS + 40 * NS
     assert f"events in {out}" in err.getvalue()

@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.projection import ClusterProjection, blank_proj
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.etcd.logs.observations import observations_of
@@ -173,11 +174,16 @@ def report(
     recording: Path,
     *,
     progress: Callable[[float], None] = lambda _share: None,
+    since_ns: int | None = None,
+    until_ns: int | None = None,
     **options: Any,
 ) -> Element:
     """Write the report of a recording, by default in UTC, and parse it."""
     path = recording.with_suffix(".html")
-    arguments: dict[str, Any] = {"zone": UTC} | options
+    arguments: dict[str, Any] = {
+        "zone": UTC,
+        "event_filter": EventFilter(since_ns=since_ns, until_ns=until_ns),
+    } | options
     write_report(path, recording, **arguments, progress=progress)
     return read_page(path.read_text(encoding="utf-8"))
 

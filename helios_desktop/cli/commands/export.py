@@ -31,7 +31,6 @@ from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.timeline.filter_text import FilterTextError, parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
@@ -125,15 +124,13 @@ def _read_filter(_context: click.Context, _option: click.Parameter, text: str | 
 @shared.periodic
 @export_options
 @source_argument
-async def command(
-    *, source: GivenSource, file_format: str | None, since: Instant | None, until: Instant | None, **values: Any
-) -> int:
+async def command(*, source: GivenSource, file_format: str | None, bounds: TimeRange, **values: Any) -> int:
     """Export the timeline of a recording or a cluster to a file.
 
     Of a cluster, it exports what the window has recorded; with --for, what happens from now on.
     """
     values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
-    source, bounds = source.with_history(TimeRange(since, until), values["for_s"], values["zone"])
+    source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
     chosen = FORMATS[file_format] if file_format else format_of(options.path, Format.EVENTS)
     async with open_source(source, options) as opened:

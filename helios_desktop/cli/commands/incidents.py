@@ -33,7 +33,6 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.log_warnings import WARNINGS_TITLE, LogWarning, read_warnings
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import Progress
@@ -60,20 +59,13 @@ class IncidentsOptions:
 @reanalyze_option
 @source_argument
 async def command(
-    *,
-    source: GivenSource,
-    as_json: bool,
-    for_s: float | None,
-    since: Instant | None,
-    until: Instant | None,
-    reanalyzes: bool,
+    *, source: GivenSource, as_json: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
 ) -> int:
     """Print the incidents of a cluster, a recording or logs.
 
     Each has one line. If its faults followed each other, each later one has a line that begins with "then".
     A live cluster is watched until Ctrl-C. With --since, it prints the past and what still lasts, and exits.
     """
-    bounds = TimeRange(since, until)
     if not bounds.is_open:
         source, bounds = source.with_history(bounds, for_s)
     options = IncidentsOptions(as_json, for_s, bounds)
@@ -83,7 +75,7 @@ async def command(
     if source.recording is not None:
         async with judged_recording(source.recording, reanalyzes=reanalyzes) as path:
             return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
-    async with open_cluster(source, since=since) as cluster:
+    async with open_cluster(source, since=bounds.since) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
 
 

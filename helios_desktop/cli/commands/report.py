@@ -14,16 +14,15 @@ from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.threads import Progress
 
 
 @shared.command("report")
 @export_options
 @source_argument
-async def command(*, source: GivenSource, since: Instant | None, until: Instant | None, **values: Any) -> int:
+async def command(*, source: GivenSource, bounds: TimeRange, **values: Any) -> int:
     """Save an incident report of a recording or a cluster as HTML."""
-    source, bounds = source.with_history(TimeRange(since, until), values["for_s"], values["zone"])
+    source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
     async with open_source(source, options) as opened:
         return await report(opened, options, err=sys.stderr)
@@ -34,15 +33,8 @@ async def report(source: Path | LiveCluster, options: ExportOptions, *, err: Tex
 
     def write(part: RecordedPart, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)
-        write_report(
-            options.path,
-            part.path,
-            zone=options.zone,
-            progress=progress,
-            since_ns=times.since_ns,
-            until_ns=times.until_ns,
-            event_filter=EventFilter(types=options.types),
-        )
+        chosen = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
+        write_report(options.path, part.path, chosen, zone=options.zone, progress=progress)
 
     async with recorded_part(source, options, err) as part:
         await run_job(partial(write, part), "writing", err=err)

@@ -30,7 +30,6 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES, Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.system.threads import in_thread
 
@@ -87,8 +86,7 @@ async def command(
     has_periodic: bool,
     for_s: float | None,
     notifies: bool,
-    since: Instant | None,
-    until: Instant | None,
+    bounds: TimeRange,
 ) -> int:
     """Print the events of a cluster or a recording, one line per event.
 
@@ -108,11 +106,11 @@ async def command(
         else frozenset(other_severity for other_severity in Severity if other_severity >= Severity[severity.upper()]),
         nodes=node_names,
     )
-    options = TailOptions(as_json, is_raw, events, for_s, TimeRange(since, until))
+    options = TailOptions(as_json, is_raw, events, for_s, bounds)
     source.check_times(options.bounds, for_s)
     if source.recording is not None:
         return await tail_recording(source.recording, options, out=sys.stdout, err=sys.stderr, colour=has_colours())
-    async with open_cluster(source, notifies=notifies, since=since) as cluster:
+    async with open_cluster(source, notifies=notifies, since=bounds.since) as cluster:
         return await tail(cluster.make_monitor(None), options, out=sys.stdout, err=sys.stderr, colour=has_colours())
 
 

@@ -18,7 +18,7 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
+from helios_desktop.core.recordings.time_arguments import BeforeEnd
 from helios_desktop.core.system.threads import Progress
 
 
@@ -45,9 +45,8 @@ class TrimOptions:
 )
 @time_options.utc("Times of day are in UTC instead of local time.")
 @recording_argument
-async def command(*, since: Instant | None, until: Instant | None, last_ns: int | None, **values: Any) -> int:
+async def command(*, bounds: TimeRange, last_ns: int | None, **values: Any) -> int:
     """Save part of a recording as a new recording."""
-    bounds = TimeRange(since, until)
     if last_ns is not None:
         if not bounds.is_open:
             raise click.UsageError("use either --last, or --since and --until, not both.")

@@ -16,6 +16,7 @@ from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.event_json import is_derived
+from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
@@ -38,7 +39,6 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, as_quoted
 from helios_desktop.core.model.sentences import as_sentence, plural
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
@@ -87,12 +87,10 @@ def _table(head: Sequence[str], rows: Sequence[Sequence[str]]) -> Table:
 def write_report(
     path: Path,
     source: Path,
+    event_filter: EventFilter = EVERYTHING,
     *,
     zone: tzinfo | None,
     progress: Progress,
-    since_ns: EpochNs | None = None,
-    until_ns: EpochNs | None = None,
-    event_filter: EventFilter | None = None,
     about: tuple[str, int] | None = None,
 ) -> None:
     """Write the HTML report of a recording. Call it in a thread.
@@ -100,11 +98,9 @@ def write_report(
     Args:
         path: The target. An existing file is replaced; after an error, nothing was written.
         source: The journal or recording.
+        event_filter: Its time range is that of the report. The rest selects the events that are listed with evidence.
         zone: The time zone; None for local time.
         progress: Called with the share that is done, from 0 to 1.
-        since_ns: The start of the range; None for the start of the recording.
-        until_ns: The end of the range, which is excluded; None for the end of the recording.
-        event_filter: Selects the events that are listed with their evidence. Its own time range is ignored.
         about: The `Incident.key` of the one incident to describe, while the others are only listed. With None, the most
             important incidents are described.
 
@@ -116,10 +112,10 @@ def write_report(
     """
     check_not_source(path, source)
     job = Job(progress)
-    with read_range(source, since_ns, until_ns, job) as recorded:
+    with read_range(source, event_filter.since_ns, event_filter.until_ns, job) as recorded:
         clock = TimeFormatter(zone, *recorded.span)
-        context = _template_values(recorded, source, clock, event_filter or EventFilter(), job, about=about)
-        warnings = read_warnings(recorded.reader.meta(), since_ns, until_ns)
+        context = _template_values(recorded, source, clock, event_filter, job, about=about)
+        warnings = read_warnings(recorded.reader.meta(), event_filter.since_ns, event_filter.until_ns)
     context["warnings"] = _table(WARNING_COLUMNS, [row.cells(partial(clock.time, digits=0)) for row in warnings])
     try:
         with AtomicFile(path) as target:

@@ -13,6 +13,7 @@ from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     clock_style,
@@ -202,14 +203,9 @@ def save_report(
     # The report module is slow to import, and rarely needed.
     from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
 
+    about = description.incident.key if description is not None and span == description.range_ns else None
     write_report(
-        path,
-        source,
-        zone=zone,
-        progress=progress,
-        since_ns=span[0],
-        until_ns=span[1],
-        about=description.incident.key if description is not None and span == description.range_ns else None,
+        path, source, EventFilter(since_ns=span[0], until_ns=span[1]), zone=zone, progress=progress, about=about
     )
     return f"Report saved to {path}."
 
