@@ -10,7 +10,6 @@
 
 import asyncio
 import itertools
-import random
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -207,9 +206,7 @@ async def connect(
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
     except ResolveError as error:
         raise ConnectError(str(error)) from None
-    monitor = Monitor(
-        config, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=time.time_ns, folder=journal_folder()
-    )
+    monitor = Monitor(config, now_ns=make_clock(), wall_ns=time.time_ns, folder=journal_folder())
     async with in_background(monitor.run(), "monitor") as running:
         await _wait_until_connected(monitor)
         yield Cluster(monitor, running)

@@ -1,7 +1,6 @@
 """Runs a monitor for a command: until its time is over, the user stops it, or no connection can be made."""
 
 import asyncio
-import random
 import sys
 import time
 from collections.abc import AsyncIterator, Callable
@@ -97,7 +96,6 @@ async def open_cluster(
             monitor = Monitor(
                 config,
                 now_ns=now_ns,
-                rng=random.SystemRandom(),
                 appender=appender,
                 wall_ns=time.time_ns,
                 folder=journal_folder(),

@@ -13,7 +13,7 @@ from typing import Any, Final
 import click
 
 from helios_desktop.cli.options import Callback, Decorator, EtcdOption
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import DAY_NS, NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
     Instant,
@@ -40,7 +40,6 @@ class TimeRange:
 WHOLE_RECORDING: Final = TimeRange()
 AFTER_LOGS_S: Final = 10.0
 """How long a live cluster is watched with `--since` alone: enough to see which incidents still last."""
-_DAY_NS: Final = 86_400 * NS
 
 
 def instant(text: str) -> Instant:
@@ -57,7 +56,7 @@ def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
     """Return the time of `--since` for a live cluster, whose end is now. Raises `click.UsageError`."""
     now_ns = time.time_ns()
     try:
-        since_ns = resolve(since, now_ns - _DAY_NS + 1, now_ns, zone)
+        since_ns = resolve(since, now_ns - DAY_NS + 1, now_ns, zone)
     except InstantError as error:
         raise click.UsageError(str(error)) from None
     if since_ns >= now_ns:

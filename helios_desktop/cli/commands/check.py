@@ -1,7 +1,6 @@
 """`helios-desktop check`: tests the connection to a cluster step by step."""
 
 import asyncio
-import random
 import sys
 from collections.abc import Callable
 from contextlib import aclosing
@@ -124,7 +123,7 @@ async def _check_gateways(
     if options.compares_data and code is ExitCode.SUCCESS:
         if not options.as_json:
             output.write("Comparing the data of all members. This can take minutes.")
-        monitor = Monitor(config, now_ns=now_ns, rng=random.SystemRandom())
+        monitor = Monitor(config, now_ns=now_ns)
         return await _compare_data(monitor, output, as_json=options.as_json)
     if code is ExitCode.SUCCESS and not options.as_json:
         output.write("No step failed. To see whether the cluster is healthy, leave out “check” and its options.")

@@ -8,7 +8,7 @@ from datetime import tzinfo
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final, TextIO
+from typing import TextIO
 
 import click
 
@@ -26,7 +26,7 @@ from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import DAY_NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import concatenate
@@ -36,8 +36,6 @@ from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySource
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.threads import in_thread
-
-_DAY_NS: Final = 86_400 * NS
 
 
 @dataclass(frozen=True)
@@ -143,11 +141,11 @@ def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
 
     def find(instant: Instant, before_ns: int) -> int:
         last_ns = now_ns if isinstance(instant, BeforeEnd) else before_ns
-        return resolve(instant, last_ns - _DAY_NS + 1, last_ns, options.zone)
+        return resolve(instant, last_ns - DAY_NS + 1, last_ns, options.zone)
 
     since, until = options.bounds.since, options.bounds.until
     until_ns = now_ns if until is None else find(until, now_ns)
-    return until_ns - _DAY_NS if since is None else find(since, until_ns), until_ns
+    return until_ns - DAY_NS if since is None else find(since, until_ns), until_ns
 
 
 async def _fetch_all(

@@ -43,10 +43,6 @@ class _Figures(NamedTuple):
     now_ns: int
 
 
-def _count(value: int | None) -> Part:
-    return UNKNOWN if value is None else count_text(value)
-
-
 def _measured(key: str, figures: _Figures) -> tuple[float | None, bool]:
     """Return the last value of a graph, and whether it is high. Only a plugin declares such graphs."""
     graph = GRAPHS.get(key)
@@ -91,7 +87,7 @@ def _uptime(figures: _Figures) -> Part:
 
 
 def _snapshot(figures: _Figures) -> Part:
-    return _count((figures.node.snapshot and figures.node.snapshot.value.index) or None)
+    return count_text((figures.node.snapshot and figures.node.snapshot.value.index) or None)
 
 
 def _version(figures: _Figures) -> Part:
@@ -99,9 +95,9 @@ def _version(figures: _Figures) -> Part:
 
 
 _COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
-    ("TERM", lambda figures: _count(figures.node.term), False),
-    ("LAG", lambda figures: _count(figures.node.lag), True),
-    ("APPLIED", lambda figures: _count(figures.node.last_applied), False),
+    ("TERM", lambda figures: count_text(figures.node.term), False),
+    ("LAG", lambda figures: count_text(figures.node.lag), True),
+    ("APPLIED", lambda figures: count_text(figures.node.last_applied), False),
     ("FSYNC P99", _fsync, True),
     ("LATENCY P99", _latency, True),
     ("QUOTA", _quota_bar, False),

@@ -280,13 +280,7 @@ def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
             if gap.since_ns < until_ns and end_ns >= since_ns:
                 found.append((gap.since_ns, end_ns, gap.observer, gap.cause.replace("_", " "), gap.lost))
     rows = [
-        (
-            who,
-            why,
-            clock.time(since_ns, 1),
-            duration_text(end_ns - since_ns),
-            UNKNOWN if lost is None else count_text(lost),
-        )
+        (who, why, clock.time(since_ns, 1), duration_text(end_ns - since_ns), count_text(lost))
         for since_ns, end_ns, who, why, lost in sorted(found, key=lambda gap: gap[:2])
     ]
     return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
@@ -298,7 +292,7 @@ def _quality_table(sessions: Sequence[RecordedPart], server: str) -> Table:
     rows = [
         (
             name,
-            *(UNKNOWN if record[key] is None else count_text(record[key]) for key in keys),
+            *(count_text(record[key]) for key in keys),
             UNKNOWN
             if record["clock_offset_ms"] is None
             else signed_text(latency_text, round(record["clock_offset_ms"])),

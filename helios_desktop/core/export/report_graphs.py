@@ -12,10 +12,9 @@ from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 from msgspec import structs
 
-from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series import Array, SeriesKey
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
@@ -51,7 +50,6 @@ _MIN_WIDTH: Final = 0.15
 """In percent. A shorter part of a lane gets this width, or joins the one before if that looks the same."""
 _NAMED_WIDTH: Final = 2
 """In percent. A time without a leader gets a label from this width on, even if the label is wider."""
-Array = npt.NDArray[np.float64]
 Range = tuple[EpochNs, EpochNs]
 """The start, and the end, which is not included."""
 

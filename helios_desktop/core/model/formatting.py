@@ -13,13 +13,11 @@ from datetime import UTC, datetime, timedelta, tzinfo
 from enum import StrEnum
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.model.timestamps import DAY_NS, NS, NS_PER_MS, EpochNs
 
 UNKNOWN: Final = "—"
 NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 _MINUS: Final = "\N{MINUS SIGN}"
-_NS_PER_MS: Final = 1_000_000
-_DAY_NS: Final = 86_400 * NS
 DURATION_UNITS: Final = (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
 MB: Final = 1_000_000
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB")
@@ -50,8 +48,10 @@ def split_unit(text: str) -> tuple[str, str]:
 # --- Amounts ----------------------------------------------------------------------------------------------------------
 
 
-def count_text(count: int, noun: str = "") -> str:
-    """Return a whole number with all its digits, `12 345`, or `12 345 events` for the noun `event`."""
+def count_text(count: int | None, noun: str = "") -> str:
+    """Return a whole number with all its digits, `12 345`, or `12 345 events` for the noun `event`; a dash for None."""
+    if count is None:
+        return UNKNOWN
     number = f"{count:,}".replace(",", NO_BREAK_SPACE).replace("-", _MINUS)
     return f"{number} {noun}{'' if count == 1 else 's'}" if noun else number
 
@@ -171,8 +171,8 @@ def duration_text(duration_ns: float) -> str:
     """Return a measured duration: `40 ms`, `0.9 s`, `12.4 s`, and from one minute on like `age_text`."""
     if duration_ns <= 0 or duration_ns >= 60 * NS:
         return age_text(duration_ns)
-    if duration_ns < 95 * _NS_PER_MS:
-        return latency_text(two_digits(duration_ns / _NS_PER_MS))
+    if duration_ns < 95 * NS_PER_MS:
+        return latency_text(two_digits(duration_ns / NS_PER_MS))
     seconds = round(duration_ns / NS, 1)
     return with_unit(f"{seconds:.1f}", "s") if seconds < 60 else age_text(60 * NS)
 
@@ -182,7 +182,7 @@ def duration_range_text(shortest_ns: int, longest_ns: int) -> str:
     shortest, longest = duration_text(shortest_ns), duration_text(longest_ns)
     if shortest == longest:
         return longest
-    if shortest_ns < 95 * _NS_PER_MS:
+    if shortest_ns < 95 * NS_PER_MS:
         return f"up to {longest}"
     return f"{split_unit(shortest)[0] if round(longest_ns / NS, 1) < 60 else shortest} to {longest}"
 
@@ -329,7 +329,7 @@ def repeated_offset(at_ns: EpochNs, zone: Zone) -> str:
 
     A `zone` of None is local time.
     """
-    back_ns = (offset_s(at_ns - _DAY_NS, zone) - offset_s(at_ns + _DAY_NS, zone)) * NS
+    back_ns = (offset_s(at_ns - DAY_NS, zone) - offset_s(at_ns + DAY_NS, zone)) * NS
     is_repeated = back_ns > 0 and offset_s(at_ns - back_ns, zone) != offset_s(at_ns + back_ns, zone)
     return _offset(moment(at_ns, zone), TimeStyle.LOCAL).removeprefix("UTC") if is_repeated else ""
 

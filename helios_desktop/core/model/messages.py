@@ -19,9 +19,15 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
 from helios_desktop.core.model.sentences import name_order, plural, sorted_names
-from helios_desktop.core.model.timestamps import EpochNs, format_duration, parse_duration, parse_timestamp, parse_unix
+from helios_desktop.core.model.timestamps import (
+    NS_PER_MS,
+    EpochNs,
+    format_duration,
+    parse_duration,
+    parse_timestamp,
+    parse_unix,
+)
 
-_NS_PER_MS: Final = 1_000_000
 MAX_INT64: Final = 2**63 - 1
 """The largest int64. Terms and indices are uint64, but a larger value is an underflow (0 - 1) in the gateway."""
 BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
@@ -323,9 +329,9 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
         """Return an `Uptime` with the current uptime and the totals, and with this object as its `statistics`."""
         total_ms = self.total_uptime_ms
         return Uptime(
-            format_duration(self.current_uptime_ms * _NS_PER_MS),
+            format_duration(self.current_uptime_ms * NS_PER_MS),
             self.total_sessions,
-            None if total_ms is None else format_duration(total_ms * _NS_PER_MS),
+            None if total_ms is None else format_duration(total_ms * NS_PER_MS),
             self,
         )
 
@@ -355,14 +361,14 @@ class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
     def current_ns(self) -> int | None:
         """Uptime of the running process in nanoseconds; None if the text is not a duration."""
         if self.statistics is not None:
-            return self.statistics.current_uptime_ms * _NS_PER_MS
+            return self.statistics.current_uptime_ms * NS_PER_MS
         return parse_duration(self.current_uptime)
 
     @property
     def total_ns(self) -> int | None:
         """Uptime of all sessions in nanoseconds; None if it is unknown."""
         if self.statistics is not None and self.statistics.total_uptime_ms is not None:
-            return self.statistics.total_uptime_ms * _NS_PER_MS
+            return self.statistics.total_uptime_ms * NS_PER_MS
         return parse_duration(self.total_uptime or "")
 
     def summary(self, _event_type: str) -> str:

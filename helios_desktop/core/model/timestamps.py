@@ -21,6 +21,9 @@ _RFC3339 = re.compile(
 )
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 NS: Final = 1_000_000_000
+NS_PER_MS: Final = 1_000_000
+MINUTE_NS: Final = 60 * NS
+DAY_NS: Final = 86_400 * NS
 ZERO_TIME_S = -62_135_596_800
 """Go's zero time, 0001-01-01T00:00:00Z, in seconds since the epoch. A gateway sends it for "never"."""
 

@@ -9,9 +9,8 @@ from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import MONITOR
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import MINUTE_NS, NS
 
-MINUTE_NS: Final = 60 * NS
 MAX_FOUND_SESSIONS: Final = 16
 """The sessions that member lists can open. Each has its own limits, and one server can pose as many members."""
 NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_FOUND_SESSIONS

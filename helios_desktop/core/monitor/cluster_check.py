@@ -1,7 +1,6 @@
 """Tests the connection to all servers of a cluster together, while the user waits, and looks at its members."""
 
 import asyncio
-import random
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext
 from typing import Final
@@ -137,7 +136,7 @@ class ClusterCheck:
 
     async def _watch_members(self) -> None:
         """Run a monitor until all members have reported, since one server knows little about the others."""
-        monitor, is_complete = Monitor(self.config, now_ns=self._now_ns, rng=random.SystemRandom()), asyncio.Event()
+        monitor, is_complete = Monitor(self.config, now_ns=self._now_ns), asyncio.Event()
 
         def on_observation(_observation: object, _events: object) -> None:
             if _is_complete(monitor.state):

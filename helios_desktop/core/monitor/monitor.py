@@ -63,6 +63,7 @@ from helios_desktop.core.system.time_zone import reload_time_zone
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
+_SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 _PAST_SLICE: Final = 24
@@ -114,7 +115,7 @@ class Monitor:
         config: ClusterConfig,
         *,
         now_ns: Callable[[], EpochNs],
-        rng: random.Random,
+        rng: random.Random = _SYSTEM_RANDOM,
         appender: JournalAppender | None = None,
         refused: RefusedPasswords | None = None,
         wall_ns: Callable[[], EpochNs] | None = None,

@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import random
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -88,7 +87,6 @@ async def watch(
             Monitor,
             config,
             now_ns=steady_ns,
-            rng=random.SystemRandom(),
             wall_ns=now_ns,
             refused=refused,
             fetch_history=fetch_history,

@@ -23,7 +23,7 @@ from helios_desktop.core.model.formatting import (
     zone_label,
 )
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.model.timestamps import MINUTE_NS, EpochNs
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import Progress
@@ -130,7 +130,6 @@ class SaveDialog(WritingDialog):
 
 
 Range = tuple[EpochNs, EpochNs]
-_MINUTE_NS: Final = 60 * NS
 
 
 def time_span_options(
@@ -165,7 +164,7 @@ def time_span_options(
         found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
     for minutes in (5, 30):
         text = f"Last {plural(minutes, 'minute')}"
-        since_ns = end_ns - minutes * _MINUTE_NS
+        since_ns = end_ns - minutes * MINUTE_NS
         detail = f"until {date_time_text(end_ns, style, with_zone=True)}"
         found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
     if view is not None:

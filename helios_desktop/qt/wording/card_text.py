@@ -21,14 +21,13 @@ from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.model.timestamps import DAY_NS, NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 
 TURNED_OFF: Final = "Turned off"
 AT_LEAST: Final = "≥\N{NO-BREAK SPACE}"
 SEPARATOR: Final = "  ·  "
-_DAY_NS: Final = 86_400 * NS
 _UPTIME_VALID_NS: Final = 35 * NS
 """Three periods of the slowest source that is polled for uptimes."""
 
@@ -178,18 +177,18 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         yield CardValue("Term and lag", TURNED_OFF, is_off=True)
         is_old = observer.connection.opened_ns is None or observer.report.stopped is not None
     else:
-        yield CardValue("Term", _count(node.term), is_old)
+        yield CardValue("Term", count_text(node.term), is_old)
         if state.reports_replication:
             commit, applied = indices_text(node, state, None if is_old else state.health.leader)
             yield CardValue("Commit", commit, is_old)
             yield CardValue("Applied", applied, is_old)
         if role is Role.LEADER and state.reports_replication:
             status = observer.report.status
-            yield CardValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
+            yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
         elif state.reports_replication:
             is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
             brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
-            yield CardValue("Lag", _count(node.lag), is_lag_old, brief=brief)
+            yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
     uptime = uptime_value(node, state, now_ns, is_old=is_old)
     if any(observer.capabilities.has_topics for observer in state.observers.values()):
         snapshot = CardValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
@@ -219,7 +218,9 @@ def indices_text(node: NodeState, state: ClusterState, leader: str | None) -> tu
     elif commit_index is not None and led is not None and node.lag is not None:
         is_older = (led.reported_ns or 0) - (node.reported_ns or 0) > SAME_PERIOD_NS
         sign = AT_LEAST if is_older and commit_index + node.lag < (led.commit_index or 0) else ""
-    return sign + _count(commit_index), UNKNOWN if node.last_applied is None else sign + _count(node.last_applied)
+    return sign + count_text(commit_index), UNKNOWN if node.last_applied is None else sign + count_text(
+        node.last_applied
+    )
 
 
 def uptime_value(node: NodeState, state: ClusterState, now_ns: EpochNs, *, is_old: bool) -> CardValue:
@@ -260,10 +261,6 @@ def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
     return f"{rough_age_text(now_ns - known.at_ns + (age_ms or 0) * 1_000_000)} ago"
 
 
-def _count(count: int | None) -> str:
-    return UNKNOWN if count is None else count_text(count)
-
-
 def _parts(*parts: str) -> tuple[str, ...]:
     return tuple(filter(None, parts))
 
@@ -271,6 +268,6 @@ def _parts(*parts: str) -> tuple[str, ...]:
 def _since_text(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
     if at_ns is None:
         return ""
-    if now_ns - at_ns >= _DAY_NS or times is TimeStyle.RELATIVE:
+    if now_ns - at_ns >= DAY_NS or times is TimeStyle.RELATIVE:
         return f"for {age_text(now_ns - at_ns)}"
     return f"since {time_text(at_ns, times)}"

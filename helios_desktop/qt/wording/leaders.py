@@ -1,7 +1,7 @@
 """How a period of leadership is described."""
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval
-from helios_desktop.core.model.formatting import UNKNOWN, count_text
+from helios_desktop.core.model.formatting import count_text
 
 
 def leadership_text(lead: LeadershipInterval) -> str:
@@ -10,5 +10,4 @@ def leadership_text(lead: LeadershipInterval) -> str:
         if lead.outage is not None:
             return f"No leader{lead.outage.for_text}"
         return "No leader" if lead.is_known else "Leader unknown"
-    term = UNKNOWN if lead.term is None else count_text(lead.term)
-    return f"Leader {lead.leader} · term {term}"
+    return f"Leader {lead.leader} · term {count_text(lead.term)}"

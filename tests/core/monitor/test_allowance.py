@@ -20,10 +20,9 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import MINUTE_NS, NS
 from helios_desktop.core.monitor.allowance import (
     MAX_FOUND_SESSIONS,
-    MINUTE_NS,
     NEW_SESSIONS_PER_MINUTE,
     TRIES_PER_MINUTE,
     Allowance,

@@ -13,8 +13,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import count_text, duration_text, size_text
+from helios_desktop.core.model.report import RESERVED_FILES
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import MINUTE_NS, NS
 from helios_desktop.etcd.logs.findings.starts import (
     NOT_JOINED,
     STARTING,
@@ -31,7 +32,6 @@ from helios_desktop.etcd.logs.timeline.leaders import FaultTimes, in_series
 
 Lines = Sequence[LogLine]
 
-_MINUTE_NS: Final = 60 * NS
 _PAUSE_NS: Final = 10 * NS
 """What is logged all the time while it lasts is over after such a pause."""
 _SLOW_APPLY: Final = "apply request took too long"
@@ -39,11 +39,9 @@ _HUNG_NS: Final = 5 * NS
 _LARGE_READ_BYTES: Final = 10_000_000
 _LARGE_READS_BYTES: Final = 250_000_000
 """Within a minute."""
-_FILES_PERIOD_NS: Final = 11 * _MINUTE_NS
+_FILES_PERIOD_NS: Final = 11 * MINUTE_NS
 """etcd counts its open files every ten minutes."""
-_RESERVED_FILES: Final = 150
-"""etcd keeps this many open files for its data and its peers."""
-_RETRY_NS: Final = 5 * _MINUTE_NS
+_RETRY_NS: Final = 5 * MINUTE_NS
 """A client that is rejected tries again within this time, also if Kubernetes restarts it."""
 _ELECTED: Final = re.compile(r" (?:became|elected|changed) leader ")
 _EXPIRED: Final = re.compile(r"x509: certificate has expired.* is after ")
@@ -114,7 +112,7 @@ def _in_bursts(lines: Iterable[LogLine], pause_ns: int) -> Iterator[Lines]:
 
 
 def _count_per_minute(line: LogLine) -> int:
-    return max(1, line.count * _MINUTE_NS // max(_MINUTE_NS, line.last_ns - line.first_ns))
+    return max(1, line.count * MINUTE_NS // max(MINUTE_NS, line.last_ns - line.first_ns))
 
 
 def _lines_between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
@@ -201,9 +199,7 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
 
     large = [line for line in member.beginning_with("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
     for burst in _in_bursts(large, 3 * _PAUSE_NS):
-        if all(
-            total(_lines_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst
-        ):
+        if all(total(_lines_between(burst, line.at_ns, line.at_ns + MINUTE_NS)) < _LARGE_READS_BYTES for line in burst):
             continue
         worst = max(burst, key=lambda line: ("remote" in line.fields, size(line)))
         client, key = str(worst.fields.get("remote", "")).rpartition(":")[0], worst.fields.get("key")
@@ -217,11 +213,11 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
 
 def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
     failed = [line for line in member.lines if "too many open files" in f"{line.msg} {line.fields.get('error')}"]
-    for burst in _in_bursts(failed, _MINUTE_NS):
+    for burst in _in_bursts(failed, MINUTE_NS):
         text = f"{member.name} cannot open files or accept connections: it has reached its limit of open files."
         yield member.fault("open_files", burst, text, detail="limit reached")
     counts = member.beginning_with("80% of file descriptors")
-    full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - _RESERVED_FILES]
+    full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - RESERVED_FILES]
     for burst in _in_bursts(full, _FILES_PERIOD_NS):
         used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
         text = f"{member.name} has {used} of {limit} files open, and accepts no more clients."
@@ -249,7 +245,7 @@ def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, st
         peer_lines = MemberLines(
             name, sorted(lines, key=lambda line: line.at_ns), max(member.end_ns for member in members)
         )
-        for burst in _in_bursts(peer_lines.lines, _MINUTE_NS):
+        for burst in _in_bursts(peer_lines.lines, MINUTE_NS):
             yield peer_lines.fault(
                 "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
             )

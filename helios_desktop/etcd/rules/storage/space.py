@@ -14,7 +14,7 @@ from helios_desktop.core.model.formatting import age_text, count_text, rough_age
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import CALM_NS, Clue
 from helios_desktop.core.model.report import MemberReport, Usage
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import DAY_NS, MINUTE_NS, NS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.etcd.rules.trend import SteadyRise, steady_rise
@@ -23,14 +23,12 @@ KEYS: Final = "keys"
 HISTORY: Final = "history"
 GAPS: Final = "gaps"
 
-_MINUTE_NS: Final = 60 * NS
-_HOUR_NS: Final = 60 * _MINUTE_NS
-_DAY_NS: Final = 24 * _HOUR_NS
-_LONG_NS: Final = 15 * _MINUTE_NS
+_HOUR_NS: Final = 60 * MINUTE_NS
+_LONG_NS: Final = 15 * MINUTE_NS
 """Our choice: Kubernetes compacts every 5 min by default, so each third of this time has a compaction."""
-_HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * _MINUTE_NS: 30 * _MINUTE_NS, 30 * NS: 3 * _MINUTE_NS}
+_HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
 """How far ahead a growth counts, by its duration. 4 h is as in etcd's mixin; the rest is our choice, for floods."""
-_MAX_FORECAST_NS: Final = 60 * _DAY_NS  # our choice: minutes of growth say little about later months
+_MAX_FORECAST_NS: Final = 60 * DAY_NS  # our choice: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
 """Below this share, a database is no longer nearly full. Our choice: below `NEARLY_FULL`, to prevent flapping."""
 _URGENT_NS: Final = 15 * NS  # our choice: by then, a database that is filled at once has its alarm
@@ -149,7 +147,7 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
 
 def _left_text(left_ns: int) -> str:
     # More digits would pretend that the forecast is exact.
-    unit_ns = _MINUTE_NS if left_ns < 2 * _HOUR_NS else _HOUR_NS if left_ns < 2 * _DAY_NS else _DAY_NS
+    unit_ns = MINUTE_NS if left_ns < 2 * _HOUR_NS else _HOUR_NS if left_ns < 2 * DAY_NS else DAY_NS
     return f"full in {age_text(max(1, left_ns // unit_ns) * unit_ns)}"
 
 

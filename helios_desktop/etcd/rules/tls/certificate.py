@@ -9,10 +9,9 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
-from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.model.timestamps import DAY_NS, NS, format_timestamp
 
 URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
-_DAY_NS: Final = 86_400 * NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -24,9 +23,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     # The first one gives the sentence and the severity.
     for node, certificate in sorted(known.items(), key=lambda item: (item[1].value.expires_s, item[0])):
         expires_ns = certificate.value.expires_s * NS
-        days = (expires_ns - facts.now_ns) // _DAY_NS
+        days = (expires_ns - facts.now_ns) // DAY_NS
         if days < EXPIRES_DAYS:
-            remaining = age_text(days * _DAY_NS) if days else "less than a day"
+            remaining = age_text(days * DAY_NS) if days else "less than a day"
             yield Finding(
                 nodes=(node,),
                 text=f"The certificate of {node} is valid until {format_timestamp(expires_ns)[:10]}.",
