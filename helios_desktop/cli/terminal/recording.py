@@ -34,7 +34,7 @@ async def show_recording_view(path: Path) -> int:
         except FAILURES as error:
             raise CommandError(ExitCode.FAILURE, str(unreadable(path, error))) from None
         view_reader = ViewReader(replay, (incidents, rows))
-        notices = list(filter(None, [message, " ".join(replay.remarks[1:])]))
+        notices = list(filter(None, [message, " ".join(replay.config.remarks[1:])]))
         if count := sum(warning.count for warning in replay.warnings):
             notices.append(f"{WARNINGS_TITLE}: {count}. helios-desktop incidents lists them.")
         worst = max(incidents, key=lambda incident: (incident.severity, incident.since_ns), default=None)
