@@ -15,8 +15,6 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins, release_logins_later
-from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -28,7 +26,7 @@ from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.question_dialog import Questions
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.widgets.dialogs import show_dialog
 
 Command = Callable[[], Coroutine[Any, Any, None]]
@@ -38,38 +36,45 @@ class ConnectController:
     """Runs the commands that open a connection as tasks, one at a time.
 
     While a command runs, further commands are ignored. Only `ask_about` and `sign_in_now` wait for their turn.
+    A command about the shown cluster does nothing if no cluster is shown.
 
     Args:
         host: Opens the clusters, and has the saved clusters with their secrets.
+        navigator: Supplies the shown cluster.
         window: The parent of the dialogs.
         tasks: Runs the commands.
         show_error: Shows an error message to the user.
         show_busy: Called with True when a command starts, and with False when it ends.
         list_saved_clusters: Called after the saved clusters have changed.
+        refresh: Called after `reconnect` and `disconnect`, to refresh the window.
     """
 
     def __init__(
         self,
         host: AppInterface,
+        navigator: Navigator,
         window: QWidget,
         tasks: Tasks,
         *,
         show_error: Callable[[str], None],
         show_busy: Callable[[bool], None],
         list_saved_clusters: Callable[[], None],
+        refresh: Callable[[], None],
     ) -> None:
         self._host = host
+        self._navigator = navigator
         self._window = window
         self._tasks = tasks
         self._show_error = show_error
         self._show_busy = show_busy
         self._list_saved_clusters = list_saved_clusters
+        self._refresh = refresh
         self._is_busy = False
         self._next: Command | None = None
         self.questions = Questions(window)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions that start the demo, connect to a cluster and, if supported, open log files."""
+        """Return the actions that open the demo, a cluster or log files, and those on the shown connection."""
         synonyms = "etcd logs journalctl import past incident"
         logs = Action("cluster.logs", "Open lo&g files…", self.ask_for_logs, MenuSection.RECORDINGS, synonyms=synonyms)
         return (
@@ -90,6 +95,27 @@ class ConnectController:
                 synonyms="add new login url",
             ),
             *(() if file_source() is None else (logs,)),
+            Action(
+                "cluster.reconnect",
+                "&Reconnect now",
+                self.reconnect,
+                MenuSection.CONNECTION,
+                "Ctrl+R",
+                needs=needs_connection,
+                synonyms="retry refresh",
+            ),
+            Action(
+                "cluster.disconnect", "Disco&nnect", self.disconnect, MenuSection.CONNECTION, needs=needs_connection
+            ),
+            Action(
+                "cluster.compare_data",
+                "Com&pare data of all members…",
+                self.compare_data,
+                MenuSection.CONNECTION,
+                tip="Each member reads its whole database for that.",
+                needs=needs_data_hashes,
+                synonyms="hash corrupt corruption checksum inconsistent",
+            ),
         )
 
     def start_demo(self) -> None:
@@ -137,41 +163,52 @@ class ConnectController:
             dialog.reject()
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)), can_wait=True)
 
-    def sign_in_again(self, config: ClusterConfig) -> None:
-        """Ask for the credentials of `config` in the Connect dialog, and then connect. Return without waiting.
+    def sign_in_again(self) -> None:
+        """Ask for new credentials of the shown cluster in the Connect dialog, and connect. Return without waiting."""
+        if (monitor := self._navigator.live) is not None:
+            self._start(partial(self._ask_and_connect, self._saved_cluster_of(monitor.config)))
 
-        The other fields are filled in. The call is ignored while another command of this controller runs.
-        """
-        self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
+    def save_as_new(self) -> None:
+        """Ask for a name for the shown cluster's addresses, and show them as a new cluster with an empty history."""
+        if (monitor := self._navigator.live) is not None:
+            reason = "Give this cluster a name of its own. It then begins an empty history."
+            self._start(partial(self._ask_and_connect, unsaved_cluster(monitor.config), reason, begins_history=True))
 
-    def save_as_new(self, config: ClusterConfig) -> None:
-        """Ask for a name for the addresses of `config`, and show them as a new cluster with an empty history."""
-        reason = "Give this cluster a name of its own. It then begins an empty history."
-        self._start(partial(self._ask_and_connect, unsaved_cluster(config), reason, begins_history=True))
-
-    def reconnect(self, cluster: OpenCluster) -> None:
-        """Retry a cluster's connection now, or open the cluster again if an error has stopped its monitor.
+    def reconnect(self) -> None:
+        """Retry the shown cluster's connection now, or open the cluster again if an error has stopped its monitor.
 
         The call does not wait for the connection.
         """
+        if (cluster := self._navigator.cluster) is None:
+            return
         if cluster.is_dead:
             self._start(self._host.start_demo if cluster.demo else partial(self._host.connect, cluster.config))
         elif cluster.monitor is not None:
             cluster.monitor.reconnect_now()
+        self._refresh()
 
-    def change_gateways(self, config: ClusterConfig, *, added: str = "", dropped: str = "") -> None:
-        """Reconnect to a cluster in a task, with gateways added or one removed. Errors are shown to the user.
+    def disconnect(self) -> None:
+        """Disconnect from the shown cluster until `reconnect` is called."""
+        if (monitor := self._navigator.live) is not None:
+            monitor.disconnect()
+            self._refresh()
+
+    def change_gateways(self, added: str, dropped: str) -> None:
+        """Reconnect to the shown cluster in a task, with gateways added or one removed. Errors are shown to the user.
+
+        The credentials are kept. If it is a saved cluster, the new addresses are saved.
 
         Args:
-            config: The open cluster, whose credentials are kept. If it is a saved cluster, the new addresses are saved.
             added: Further addresses as typed, such as `gw2:8443, gw3:8443`. Ignored if `dropped` is given.
-            dropped: The name of the gateway to remove, such as `gw1:8443`.
+            dropped: The name of the gateway to remove, such as `gw1:8443`; "" for none.
         """
-        self._start(partial(self._change_gateways, config, added, dropped))
+        if (monitor := self._navigator.live) is not None:
+            self._start(partial(self._change_gateways, monitor.config, added, dropped))
 
-    def compare_data(self, monitor: Monitor) -> None:
-        """Open the dialog that compares the data of all members."""
-        CompareDialog(self._window, monitor, self._tasks).open()
+    def compare_data(self) -> None:
+        """Open the dialog that compares the data of the shown cluster's members."""
+        if (monitor := self._navigator.live) is not None:
+            CompareDialog(self._window, monitor, self._tasks).open()
 
     def edit(self, saved_cluster: SavedCluster) -> None:
         """Open the dialog that edits and saves a cluster without connecting to it. Return without waiting."""
@@ -328,81 +365,3 @@ class ConnectController:
         except SavedClusterError:
             known = None
         return known or unsaved_cluster(config)
-
-
-class ConnectionActions:
-    """The actions on the connection of the shown cluster.
-
-    Args:
-        view: Supplies the shown cluster.
-        connect_controller: Opens the dialogs and the new connections.
-        done: Called after `reconnect` and `disconnect`, to refresh the window.
-    """
-
-    def __init__(self, view: ViewContext, connect_controller: ConnectController, done: Callable[[], None]) -> None:
-        self._view = view
-        self._connect_controller = connect_controller
-        self._done = done
-
-    def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions *Reconnect now*, *Disconnect* and *Compare data of all members*."""
-        return (
-            Action(
-                "cluster.reconnect",
-                "&Reconnect now",
-                self.reconnect,
-                MenuSection.CONNECTION,
-                "Ctrl+R",
-                needs=needs_connection,
-                synonyms="retry refresh",
-            ),
-            Action(
-                "cluster.disconnect", "Disco&nnect", self.disconnect, MenuSection.CONNECTION, needs=needs_connection
-            ),
-            Action(
-                "cluster.compare_data",
-                "Com&pare data of all members…",
-                self.compare_data,
-                MenuSection.CONNECTION,
-                tip="Each member reads its whole database for that.",
-                needs=needs_data_hashes,
-                synonyms="hash corrupt corruption checksum inconsistent",
-            ),
-        )
-
-    def reconnect(self) -> None:
-        """Connect to the shown cluster without waiting for the next attempt. Do nothing if no cluster is shown."""
-        if self._view.navigator.cluster is not None:
-            self._connect_controller.reconnect(self._view.navigator.cluster)
-            self._done()
-
-    def disconnect(self) -> None:
-        """Disconnect from the shown cluster until `reconnect` is called. Do nothing if the view has no monitor."""
-        if self._view.live is not None:
-            self._view.live.disconnect()
-            self._done()
-
-    def compare_data(self) -> None:
-        """Open the dialog that compares the data of the shown cluster's members. Do nothing without a monitor."""
-        if self._view.live is not None:
-            self._connect_controller.compare_data(self._view.live)
-
-    def add_gateways(self, addresses: str) -> None:
-        """Add gateways to the shown live cluster, in a task. `addresses` is typed text such as `gw2:8443, gw3:8443`."""
-        if self._view.live is not None:
-            self._connect_controller.change_gateways(self._view.live.config, added=addresses)
-
-    def drop_gateway(self, name: str) -> None:
-        """Remove the gateway `name`, such as `gw1:8443`, from the shown live cluster and from its saved addresses."""
-        if self._view.live is not None:
-            self._connect_controller.change_gateways(self._view.live.config, dropped=name)
-
-    def save_as_new(self) -> None:
-        """Open the Connect dialog to save the addresses of the shown live cluster, if any, as a new cluster."""
-        if self._view.live is not None:
-            self._connect_controller.save_as_new(self._view.live.config)
-
-    def sign_in(self) -> None:
-        """Open the Connect dialog for new credentials of the shown live cluster, if any. Return without waiting."""
-        if self._view.live is not None:
-            self._connect_controller.sign_in_again(self._view.live.config)

@@ -47,17 +47,11 @@ class Banner(QFrame):
     """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
     It is hidden if there is nothing to report, or if the header already shows the problem. The text does not change
-    from one connection attempt to the next.
+    from one connection attempt to the next. The owner connects the buttons `reconnect`, `sign_in` and `save_as_new`.
     """
 
-    reconnect_requested = Signal()
-    sign_in_requested = Signal()
-    saving_requested = Signal()
-    """The user wants to save the addresses as a new cluster, with an empty history."""
-    gateways_added = Signal(str)
-    """The user entered the addresses of other gateways of the cluster. The argument is the text as typed."""
-    gateway_dropped = Signal(str)
-    """The user no longer wants to watch the gateway with this name."""
+    gateways_changed = Signal(str, str)
+    """The user changed the gateways: the added addresses as typed, and the name of the dropped one. One is ""."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -327,13 +321,10 @@ class Banner(QFrame):
         self.label.setWordWrap(True)
         self.label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
         self.label.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
-        self.reconnect.clicked.connect(self.reconnect_requested)
-        self.sign_in.clicked.connect(self.sign_in_requested)
-        self.save_as_new.clicked.connect(self.saving_requested)
         self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
         for entered in (self.addresses.returnPressed, self.add.clicked):
-            entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
-        self.drop.clicked.connect(lambda: self.gateway_dropped.emit(self._offered_gateway))
+            entered.connect(lambda: self.gateways_changed.emit(self.addresses.text(), ""))
+        self.drop.clicked.connect(lambda: self.gateways_changed.emit("", self._offered_gateway))
         self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(self.fontMetrics().horizontalAdvance("http://localhost:8001, " * 2))
         self.copy.clicked.connect(lambda: copy_to_clipboard(plain_numbers(self._details)))

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from typing import Final
 
-from PySide6.QtCore import Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
@@ -70,15 +69,13 @@ _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 class Header(QFrame):
     """The top bar and the headline, filled with the colour of the health. The height does not depend on the health.
 
+    The owner connects the buttons that open something or connect, such as `why`, `reconnect` and `sign_in`.
+
     Args:
         view: Supplies the cluster and the shown time.
         is_explained: Returns whether the page that *Why?* opens is already shown.
         is_zoomed: Returns whether the graphs show a time range that does not follow the present.
     """
-
-    why_requested = Signal()
-    reconnect_requested = Signal()
-    sign_in_requested = Signal()
 
     def __init__(self, view: ViewContext, is_explained: Callable[[], bool], is_zoomed: Callable[[], bool]) -> None:
         super().__init__()
@@ -329,9 +326,6 @@ class Header(QFrame):
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
         self.pause.clicked.connect(lambda: self._step[1]())  # noqa: PLW0108 - the step changes
-        self.why.clicked.connect(self.why_requested)
-        self.reconnect.clicked.connect(self.reconnect_requested)
-        self.sign_in.clicked.connect(self.sign_in_requested)
         self.setFixedHeight(measures_for(0).header)
 
 

@@ -37,7 +37,7 @@ from helios_desktop.qt.commands.palette_entries import (
     node_entries,
     note_entries,
 )
-from helios_desktop.qt.connect.connect_controller import ConnectController, ConnectionActions
+from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.playback.playback_controller import PlaybackController
@@ -111,18 +111,19 @@ class MainWindow(QMainWindow):
         self._central = QWidget()
         self._connect_controller = ConnectController(
             host,
+            self.view.navigator,
             self,
             self._tasks,
             show_error=self.show_error,
             show_busy=self.start_page.set_busy,
             list_saved_clusters=self._list_saved_clusters,
+            refresh=self.pacer.refresh,
         )
         self.clusters = ClusterMenu(host, self.view.navigator, self._connect_controller)
         self.settings_controller = SettingsController(
             host.settings, self, self._tasks, self._names_for, self.show_error
         )
         self.questions = self._connect_controller.questions
-        self._connection_actions = ConnectionActions(self.view, self._connect_controller, self.pacer.refresh)
         self.playback_controller = PlaybackController(
             host,
             self,
@@ -373,15 +374,13 @@ class MainWindow(QMainWindow):
         navigator.failed.connect(self.show_error)
         self.commands.explain(header.search, "palette.open")
         header.search.clicked.connect(self.command_controller.palette.open)
-        header.reconnect_requested.connect(self._connection_actions.reconnect)
-        header.sign_in_requested.connect(self._connection_actions.sign_in)
+        for row in (header, self.panels.banner):
+            row.reconnect.clicked.connect(self._connect_controller.reconnect)
+            row.sign_in.clicked.connect(self._connect_controller.sign_in_again)
+        self.panels.banner.save_as_new.clicked.connect(self._connect_controller.save_as_new)
+        self.panels.banner.gateways_changed.connect(self._connect_controller.change_gateways)
         header.cluster.clicked.connect(self._open_menu)
         self.commands.explain(self.panels.timeline.header.search, "timeline.find")
-        self.panels.banner.reconnect_requested.connect(self._connection_actions.reconnect)
-        self.panels.banner.sign_in_requested.connect(self._connection_actions.sign_in)
-        self.panels.banner.saving_requested.connect(self._connection_actions.save_as_new)
-        self.panels.banner.gateway_dropped.connect(self._connection_actions.drop_gateway)
-        self.panels.banner.gateways_added.connect(self._connection_actions.add_gateways)
         for part in (self.start_page, self.all_clusters):
             part.search.clicked.connect(self.command_controller.palette.open)
             self.commands.explain(part.search, "palette.open")
@@ -408,7 +407,6 @@ class MainWindow(QMainWindow):
         return (
             *self._connect_controller.create_actions(),
             *self._start_controller.create_actions(),
-            *self._connection_actions.create_actions(),
             *self.playback_controller.create_actions(),
             *self.panels.timeline.create_actions(),
             *self.panels.graph_actions.create_actions(),

@@ -350,7 +350,7 @@ class Panels(QWidget):
         self.charts.shown.changed.connect(self.why.redraw)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
-        self.header.why_requested.connect(self.show_why)
+        self.header.why.clicked.connect(self.show_why)
         self.header.live.clicked.connect(self._show_connection)
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
         for changed in (self.charts.range.changed, self.charts.updated, view.appearance_changed):

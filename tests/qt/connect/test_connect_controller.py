@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.navigator import Navigator
 from tests.qt.user import opened
 from tests.support.fakes import FakeHost
 from tests.support.waiting import until
@@ -26,11 +27,13 @@ async def test_keyring_may_respond_after_the_dialog_is_closed(
     window, tasks = QWidget(), Tasks(failures.append)
     connecting = ConnectController(
         host,
+        Navigator(),
         window,
         tasks,
         show_error=lambda _stated: None,
         show_busy=lambda _is_busy: None,
         list_saved_clusters=lambda: None,
+        refresh=lambda: None,
     )
     connecting.ask()
     await opened(window, ConnectDialog)

@@ -100,7 +100,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
-    with qtbot.waitSignal(header.reconnect_requested):
+    with qtbot.waitSignal(header.reconnect.clicked):
         click(header.reconnect)
 
 
