@@ -37,7 +37,7 @@ from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.loop import first_paint
-from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
+from helios_desktop.qt.style.theme import THEMES, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
 from helios_gateway.demo.demo_cluster import why_no_demo
 
@@ -105,7 +105,7 @@ async def _main(
 ) -> int:
     """Run the app. Without an `instance`, it draws into a picture, and neither reads nor changes the user's files."""
     is_offscreen = instance is None
-    theme = {"dark": DARK, "light": LIGHT}.get(start.theme or "")
+    theme = THEMES.get(start.theme or "")
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat) if is_offscreen else window_settings()
         settings = LiveSettings(SettingsFile(Path(folder) if is_offscreen else None))

@@ -32,7 +32,6 @@ SHAPES: Final = {
     "minus": '<path d="M3 8H13" stroke="currentColor" stroke-width="1.2"/>',
     "check": '<path d="M3 8.5 6.5 12 13 4.5" fill="none" stroke="currentColor" stroke-width="1.6"/>',
     "chevron_down": '<path d="M4.5 6.5 8 10 11.5 6.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
-    "chevron_up": '<path d="M4.5 9.5 8 6 11.5 9.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "chevron_right": '<path d="M6.5 4.5 10 8 6.5 11.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "arrow": '<path d="M2 8H13.5M9.5 4 13.5 8 9.5 12" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "search": '<circle cx="7" cy="7" r="4.3" fill="none" stroke="currentColor" stroke-width="1.3"/>'

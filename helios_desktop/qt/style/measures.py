@@ -25,7 +25,6 @@ class Measures(NamedTuple):
         header: The height of the area in the colour of the cluster's health, including the top bar.
         lane: The height of a lane.
         row: The height of a timeline row.
-        button: The height of a button.
         gutter: The maximum width at the left of the lanes, for the names of nodes.
         inspector: The default width of the side panel.
         names: The width at the right of the graphs, for their legends.
@@ -39,7 +38,6 @@ class Measures(NamedTuple):
     header: int = 100
     lane: int = 21
     row: int = 24
-    button: int = 30
     gutter: int = 144
     inspector: int = 400
     names: int = 236
@@ -47,7 +45,7 @@ class Measures(NamedTuple):
 
 _SMALL: Final = Measures()
 _LARGE: Final = _SMALL._replace(headline=44, header=157, inspector=440)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 32, 30, 34, 168, 520, 270)
+_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 32, 30, 168, 520, 270)
 
 
 def measures_for(width: int) -> Measures:

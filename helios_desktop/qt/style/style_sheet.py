@@ -197,7 +197,6 @@ QFrame[kind="scrim"] { background: ${scrim}; }
 QFrame[kind="verdict"] { background: ${dialog_button}; border: none; border-radius: ${gap}px; }
 QLineEdit[kind="invalid"] { border-color: ${critical}; }
 QLineEdit[kind="invalid"]:focus { border-color: ${accent}; }
-QFrame[kind="popup"] { background: ${dialog}; border: 1px solid ${mark}; border-radius: ${gap}px; }
 QFrame[kind="rule"] { background: ${hairline}; border: none; max-height: 1px; min-height: 1px; }
 QFrame[kind="segments"] QRadioButton { min-height: 0; font-weight: 500; }
 /* Areas that show a state: the header, the card of a cluster, the verdict of a connection test. */

@@ -44,21 +44,19 @@ _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.t
 
 
 class StateColours(NamedTuple):
-    """The colours of a filled area that shows a state: the header of the window, the card of a node or of a cluster.
+    """The colours on a filled area that shows a state: the header of the window, the card of a node or of a cluster.
 
     Attributes:
-        fill: The background.
         emphasis: The headline and the symbol.
-        text: The sentence.
-        muted: The duration and the controls.
-        button: The background of a button.
+        text: Badges and graphs.
+        muted: A badge without a background.
+        badge: The background of a label such as PROD.
     """
 
-    fill: QColor
     emphasis: QColor
     text: QColor
     muted: QColor
-    button: QColor
+    badge: QColor
 
 
 @dataclass(frozen=True)
@@ -140,26 +138,18 @@ class Theme:
         return font
 
     def band(self, level: Health) -> StateColours:
-        """Return the colours of a header or card that shows `level`. If healthy, the fill is `background`."""
+        """Return the colours on a header or card that shows `level`. The style sheet has its background."""
         match level:
             case Health.HEALTHY:
-                return StateColours(self.background, self.text, self.text_secondary, self.text_tertiary, self.surface)
+                return StateColours(self.text, self.text, self.text_tertiary, self.mark)
             case Health.DEGRADED:
-                return StateColours(
-                    self.warning_band, self.warning_text, self.text, self.warning_band_secondary, self.warning_button
-                )
+                return StateColours(self.warning_text, self.text, self.warning_band_secondary, self.warning_button)
             case Health.CRITICAL:
                 return StateColours(
-                    self.critical_fill,
-                    self.on_critical,
-                    self.on_critical,
-                    self.on_critical_secondary,
-                    self.critical_button,
+                    self.on_critical, self.on_critical, self.on_critical_secondary, self.critical_button
                 )
             case Health.UNKNOWN:
-                return StateColours(
-                    self.surface, self.text, self.text_secondary, self.text_tertiary, self.dialog_button
-                )
+                return StateColours(self.text, self.text_secondary, self.text_tertiary, self.dialog_button)
 
     def role_colour(self, role: Role) -> QColor:
         """Return the colour of a role's symbol. Only problems have a colour of their own."""
@@ -250,6 +240,7 @@ LIGHT: Final = Theme(
     field_line=QColor("#868c96"),
     scrim=QColor("#5216181c"),
 )
+THEMES: Final = {"dark": DARK, "light": LIGHT}
 
 
 def theme_of(widget: QWidget) -> Theme:
@@ -324,8 +315,7 @@ def apply_style_sheet(window: QWidget, theme: Theme) -> None:
 
     Custom-painted widgets also need their own `set_theme`.
     """
-    colours = {name: colour for name, colour in vars(theme).items() if isinstance(colour, QColor)}
-    sheet = style_sheet(theme.name, **colours)
+    sheet = style_sheet(**vars(theme))
     if sheet != window.styleSheet():
         window.setStyleSheet(sheet)
 

@@ -249,14 +249,13 @@ class ClusterCard(RowButton):
         """Update the card and `summary` from the cluster's current state."""
         summary = self.summary = summary_of(self._opened, self._problems, self._view)
         theme, measures, headline = self._view.theme, measures_for(self.window().width()), summary.headline
-        band, is_plain = theme.band(summary.level), summary.level is Health.HEALTHY
-        ink, room = theme.text if is_plain else band.text, self.width() - 2 * OUTDENT
+        band, room = theme.band(summary.level), self.width() - 2 * OUTDENT
         self.setAccessibleName(summary.text)
         show_tip(self, "\n".join(card.node for card in summary.nodes))
         show_health(self, summary.level)
         self._name.display(summary.name, measures.body)
-        fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
-        self.badge.show_text(summary.environment, fill, ink)
+        fill = band.badge if is_production(summary.environment) else None
+        self.badge.show_text(summary.environment, fill, band.text)
         self._domain.display(self._opened.names.label, measures.body)
         px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
         self._title.display(headline.text, px)
@@ -293,7 +292,7 @@ class ClusterCard(RowButton):
         """Draw the commits below the labels."""
         super().paintEvent(event)
         painter, theme, summary = QPainter(self), self._view.theme, self.summary
-        ink = theme.text if summary.level is Health.HEALTHY else theme.band(summary.level).text
+        ink = theme.band(summary.level).text
         graph = QRectF(OUTDENT, self.height() - OUTDENT - _GRAPH_PX, self.width() - 2 * OUTDENT, _GRAPH_PX)
         line = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark
         painter.fillRect(QRectF(graph.left(), graph.bottom(), graph.width(), 1), line)

@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from PySide6.QtCore import QObject, Qt, Signal
+from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.settings import ThemeChoice
@@ -10,7 +10,7 @@ from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.style.theme import DARK, LIGHT, Theme, apply_colours, system_theme
+from helios_desktop.qt.style.theme import THEMES, Theme, apply_colours, system_theme
 
 _TIME_STYLE_NAMES = {TimeStyle.UTC: "UTC", TimeStyle.LOCAL: "Local time", TimeStyle.RELATIVE: "Relative"}
 
@@ -29,10 +29,8 @@ class Appearance(QObject):
         times: The time format in use.
     """
 
-    theme_changed = Signal(object)
-    """Emitted with the `Theme` to use. It can be the same, if only `choice` changed."""
-    times_changed = Signal(object)
-    """Emitted with the `TimeStyle` to use."""
+    changed = Signal()
+    """`theme` or `times` may have changed."""
     failed = Signal(str)
     """A change could not be saved, and was not applied. Emitted with the error message."""
 
@@ -42,10 +40,10 @@ class Appearance(QObject):
         self._settings = settings
         self._fixed = fixed
         self.choice: ThemeChoice = settings.current.window.theme
-        self.theme = fixed or self._chosen()
+        self.theme = self._chosen()
         self.times = TimeStyle(settings.current.window.times)
         apply_colours(app, self.theme)
-        app.styleHints().colorSchemeChanged.connect(self._scheme_changed)
+        app.styleHints().colorSchemeChanged.connect(self._apply_theme)
         settings.changed.connect(self._on_settings_changed)
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -65,7 +63,7 @@ class Appearance(QObject):
             Action(
                 f"times.{style}",
                 _TIME_STYLE_NAMES[style],
-                partial(self.choose_times, style),
+                partial(self._put, "times", style.value),
                 MenuSection.TIMES,
                 is_on=partial(self._is_time_style, style),
             )
@@ -78,10 +76,6 @@ class Appearance(QObject):
         self._put("theme", choice)
         self._fixed = None
         self._apply_theme()
-
-    def choose_times(self, style: TimeStyle) -> None:
-        """Save a time format in the settings, from which `times` is updated."""
-        self._put("times", style.value)
 
     def _is_theme(self, choice: ThemeChoice) -> bool:
         return self.choice == choice
@@ -103,24 +97,14 @@ class Appearance(QObject):
             self._apply_theme()
         if now.times != self.times.value:
             self.times = TimeStyle(now.times)
-            self.times_changed.emit(self.times)
+            self.changed.emit()
 
     def _chosen(self) -> Theme:
-        match self.choice:
-            case "light":
-                return LIGHT
-            case "dark":
-                return DARK
-            case "system":
-                return system_theme(self._app)
-
-    def _scheme_changed(self, _scheme: Qt.ColorScheme) -> None:
-        if self.choice == "system" and self._fixed is None:
-            self._apply_theme()
+        return self._fixed or THEMES.get(self.choice) or system_theme(self._app)
 
     def _apply_theme(self) -> None:
-        theme = self._fixed or self._chosen()
+        theme = self._chosen()
         if theme is not self.theme:
             self.theme = theme
             apply_colours(self._app, theme)
-        self.theme_changed.emit(theme)
+        self.changed.emit()

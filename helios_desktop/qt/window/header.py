@@ -28,7 +28,6 @@ from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
-from helios_desktop.qt.style.theme import StateColours
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
@@ -168,7 +167,7 @@ class Header(QFrame):
         self._level = level = shown_level(view.state, health)
         show_health(self, level)
         is_plain = health.is_partial or view.missing
-        colour = view.theme.healthy if level is Health.HEALTHY else self._band.emphasis
+        colour = view.theme.healthy if level is Health.HEALTHY else view.theme.band(level).emphasis
         self.heading.display(
             headline, "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level], colour
         )
@@ -212,14 +211,13 @@ class Header(QFrame):
         self.domain.show_line(view.names.label if is_wide else "")
         self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
         self._show_present()
-        band = self._band
+        band = view.theme.band(self._level)
         if not view.is_present:
             self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
         elif source.config.colour:
             self.badge.show_text(environment, *environment_colours(source.config.colour))
         elif is_production(environment):
-            fill = view.theme.mark if band.button == view.theme.surface else band.button
-            self.badge.show_text(environment, fill, band.text if band.fill != view.theme.background else band.emphasis)
+            self.badge.show_text(environment, band.badge, band.text)
         else:
             self.badge.show_text(environment, None, band.muted)
         self.subscriptions.refresh()
@@ -289,10 +287,6 @@ class Header(QFrame):
             *((button, self._view.demo is not None and self._view.is_present) for button in self._demo_buttons),
         ):
             button.setVisible(is_offered)
-
-    @property
-    def _band(self) -> StateColours:
-        return self._view.theme.band(self._level)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window."""

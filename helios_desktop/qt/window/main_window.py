@@ -19,7 +19,6 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusterError
-from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import LinkError, address_in
@@ -148,7 +147,6 @@ class MainWindow(QMainWindow):
         apply_style_sheet(self, theme)
         self._connect_signals()
         restore_geometry(settings, self)
-        self._apply_time_style(self.appearance.times)
         self._list_saved_clusters()
         self._follow_source()
         self._follow_navigator()
@@ -330,9 +328,10 @@ class MainWindow(QMainWindow):
         self.clusters.saved = saved_clusters
         self.command_controller.menus.show_saved_clusters(saved_clusters)
 
-    def _apply_theme(self, theme: Theme) -> None:
+    def _apply_appearance(self) -> None:
+        theme = self.appearance.theme
         apply_style_sheet(self, theme)
-        self.view.set_appearance(theme, self.view.times)
+        self.view.set_appearance(theme, self.appearance.times)
         self.command_controller.palette.set_theme(theme)
         self.pacer.refresh()
 
@@ -340,10 +339,6 @@ class MainWindow(QMainWindow):
         """Return the possible keys of a setting that is a table, with their titles."""
         clusters = self.clusters.saved if setting == ("alerts", "clusters") else ()
         return {saved_cluster.id: saved_cluster.name for saved_cluster in clusters}
-
-    def _apply_time_style(self, style: TimeStyle) -> None:
-        self.view.set_appearance(self.view.theme, style)
-        self.pacer.refresh()
 
     # Construction
 
@@ -360,8 +355,7 @@ class MainWindow(QMainWindow):
         self.setMinimumSize(*MINIMUM)
 
     def _connect_signals(self) -> None:
-        self.appearance.theme_changed.connect(self._apply_theme)
-        self.appearance.times_changed.connect(self._apply_time_style)
+        self.appearance.changed.connect(self._apply_appearance)
         self.appearance.failed.connect(self.show_error)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)

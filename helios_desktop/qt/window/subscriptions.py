@@ -141,7 +141,7 @@ class SubscriptionsPopover(QFrame):
         self.refresh()
 
     def _build(self) -> None:
-        self.setProperty("kind", "popup")
+        self.setProperty("kind", "dialog")
         self.setAccessibleName("Subscriptions")
         # Otherwise the click on the button that closes it would open it again.
         self.setAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
