@@ -17,21 +17,11 @@ class AppInterface(Protocol):
     the window's navigator when the list of open clusters changes.
     """
 
-    @property
-    def saved_clusters(self) -> SavedClusters:
-        """The saved clusters."""
-
-    @property
-    def secrets(self) -> Secrets:
-        """The saved clusters' passwords and tokens."""
-
-    @property
-    def settings(self) -> LiveSettings:
-        """The user's settings."""
-
-    @property
-    def journals(self) -> Path:
-        """The folder of the journals. It may not exist yet."""
+    saved_clusters: SavedClusters
+    secrets: Secrets
+    settings: LiveSettings
+    journals: Path
+    """The folder of the journals. It may not exist yet."""
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:

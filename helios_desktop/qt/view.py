@@ -48,6 +48,8 @@ class ViewContext(QObject):
 
     Attributes:
         navigator: Changes what is shown.
+        node: The ID of the node whose details are open, if any. Change it with `open_node`.
+        description: Describes `incident`; None if no incident is shown. Change it with `show_description`.
         periods: The `Timeline.periods` of the shown cluster; None until they are read.
     """
 
@@ -82,8 +84,8 @@ class ViewContext(QObject):
         self.navigator.changed.connect(self._follow)
         self.navigator.time_selected.connect(self.time_changed)
         self.navigator.arrived.connect(self.time_changed)
-        self._node: str | None = None
-        self._description: IncidentDescription | None = None
+        self.node: str | None = None
+        self.description: IncidentDescription | None = None
         self.periods: Sequence[Row] | None = None
         self._without_periods = LOADING
         self._past: tuple[object, Hindsight] | None = None
@@ -158,26 +160,16 @@ class ViewContext(QObject):
         """Whether the shown source has measurements to plot. False for a cluster that is known from log files."""
         return self.latest.reports_replication
 
-    @property
-    def node(self) -> str | None:
-        """The ID of the node whose details the user has opened; None if no node is open."""
-        return self._node
-
     def open_node(self, node: str | None) -> None:
         """Open the details of the node with this ID; None closes them. Emit `node_changed` if that is a change."""
-        if node != self._node:
-            self._node = node
+        if node != self.node:
+            self.node = node
             self.node_changed.emit()
 
     @property
     def incident(self) -> Incident | None:
         """The incident that the window shows; None if no incident is shown. Compare incidents by their `key`."""
-        return None if self._description is None else self._description.incident
-
-    @property
-    def description(self) -> IncidentDescription | None:
-        """The description of `incident`; None if no incident is shown."""
-        return self._description
+        return None if self.description is None else self.description.incident
 
     def show_description(self, description: IncidentDescription | None) -> None:
         """Set `description`, and emit `incident_changed` and `description_changed` as needed.
@@ -186,7 +178,7 @@ class ViewContext(QObject):
             description: Describes the incident that the user has opened, or else the incident in the headline. None if
                 no incident is shown.
         """
-        before, self._description = self._description, description
+        before, self.description = self.description, description
         if (description and description.incident.key) != (before and before.incident.key):
             self.incident_changed.emit()
         if description != before:

@@ -73,7 +73,7 @@ CELLS = [(row[0], name, after) for row in ROWS for name, after in zip(HEAD[1:], 
 @pytest.mark.parametrize(("before", "transition", "after"), CELLS)
 def test_transition(before: str, transition: str, after: str) -> None:
     navigator = Navigator()
-    navigator._shown = VALUES[before]
+    navigator.shown = VALUES[before]
     TRANSITIONS[transition](navigator)
     assert navigator.shown == VALUES[before if after == "=" else after]
 

@@ -1,4 +1,4 @@
-"""The application without its window: the saved clusters with their secrets, the open clusters, and recordings."""
+"""The application without its window: the saved clusters with their secrets, and the open clusters."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -20,8 +20,6 @@ from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
-from helios_desktop.core.recordings.opening import Opener, RunJob
-from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.threads import in_thread
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
@@ -68,23 +66,6 @@ class Program:
         """Returns how to ask the user on behalf of a cluster. None leaves that to its configuration."""
         self._limits = limits
         self.scratch = scratch
-        self._opener = Opener(scratch)
-
-    async def open_recording(self, path: Path, *, reanalyzes: bool, run: RunJob) -> tuple[Replay, str]:
-        """Open a recording with `Opener.open`.
-
-        Args:
-            path: The recording.
-            reanalyzes: Analyze the recorded messages again.
-            run: Runs a long job, such as `ProgressDialog.run`.
-
-        Returns:
-            The replay, and a warning for the user, "" for none.
-
-        Raises:
-            RecordingError: The file cannot be read.
-        """
-        return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes, run=run)
 
     async def apply_retention(self) -> NoReturn:
         """Delete expired journal data of the clusters that are not open, after 15 s and then hourly, until cancelled.

@@ -7,8 +7,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
-from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import WAITING, Secrets
+from helios_desktop.core.config.secrets import WAITING
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
@@ -17,6 +16,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
+from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionRestore
@@ -33,7 +33,7 @@ class WindowHost:
 
     Args:
         app: Receives the colours of the theme.
-        program: Opens clusters and recordings.
+        program: Opens clusters.
         session: Its `shown` is kept up to date.
         layout: Stores the geometry and the layout of the window.
         settings: The user's settings.
@@ -51,7 +51,11 @@ class WindowHost:
     ) -> None:
         self._program = program
         self._session = session
+        self._opener = Opener(program.scratch)
         self.settings = settings
+        self.saved_clusters = program.saved_clusters
+        self.secrets = program.secrets
+        self.journals = program.journals
         self._last_message = ""
         self._last_monitor: Monitor | None = None
         self._tasks = Tasks()
@@ -70,21 +74,6 @@ class WindowHost:
         await self.window.shut_down()
         await self._tasks.close()
         self.window.deleteLater()
-
-    @property
-    def saved_clusters(self) -> SavedClusters:
-        """The saved clusters."""
-        return self._program.saved_clusters
-
-    @property
-    def secrets(self) -> Secrets:
-        """The saved passwords and tokens."""
-        return self._program.secrets
-
-    @property
-    def journals(self) -> Path:
-        """The folder of the journals."""
-        return self._program.journals
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:
@@ -153,7 +142,7 @@ class WindowHost:
                 path = await ProgressDialog("Reading logs", window).run(read, lambda: window.is_closed)
             dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
             run = partial(dialog.run, should_stop=lambda: window.is_closed)
-            replay, warning = await self._program.open_recording(path, reanalyzes=reanalyzes, run=run)
+            replay, warning = await self._opener.open(path, self._program.now_ns(), reanalyzes=reanalyzes, run=run)
         except CancelledError:
             return
         if not window.is_closed:

@@ -8,7 +8,7 @@ from typing import Final
 
 from PySide6.QtCore import Qt, QTimer, QUrl, Signal
 from PySide6.QtGui import QDesktopServices
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QLabel, QLineEdit, QSizePolicy
+from PySide6.QtWidgets import QFrame, QLabel, QLineEdit, QSizePolicy
 
 from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
@@ -26,6 +26,7 @@ from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.announcements import announce
+from helios_desktop.qt.widgets.boxes import hbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.wording.connection_text import (
@@ -331,15 +332,10 @@ class Banner(QFrame):
         self.open_file.clicked.connect(self._open_written)
         self._confirmation_timer.timeout.connect(self._hide_confirmation)
         self.dismiss.clicked.connect(self._dismiss)
-        row = QHBoxLayout(self)
-        row.setContentsMargins(MARGIN, 5, MARGIN, 4)
-        row.setSpacing(PADDING)
-        row.addWidget(self._symbol)
-        row.addWidget(self.label, 1)
-        row.addWidget(self.countdown)
-        row.addWidget(self.addresses, 1)
-        for button in self._buttons:
-            row.addWidget(button)
+        parts = self._symbol, self.label, self.countdown, self.addresses, *self._buttons
+        row = hbox(*parts, gap=PADDING, margins=(MARGIN, 5, MARGIN, 4), grows=self.label)
+        row.setStretchFactor(self.addresses, 1)
+        self.setLayout(row)
         self.hide()
 
 

@@ -192,7 +192,7 @@ class DemoPanel(QWidget):
         else:
             # Only the whole network can be healed, so the other faults begin again.
             known = {fault.id: fault for fault in FAULTS}
-            others = [other for other in self._since_ns if other != key and other[0] in known]
+            others = [other for other in self._since_ns if other != key]
             commands = [{"fault": "heal"}]
             commands += [known[name].command(at) for name, at in others if known[name].begin["fault"] != "stop"]
         self._send(commands, lambda: self._since_ns.pop(key, None))

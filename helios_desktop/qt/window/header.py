@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Final
 
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
+from PySide6.QtWidgets import QFrame, QWidget
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
@@ -110,7 +110,6 @@ class Header(QFrame):
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
         self.sign_in = ToolButton("Sign in", kind="filled")
-        self._actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
@@ -131,11 +130,6 @@ class Header(QFrame):
 
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
-
-    def _fit_height(self) -> None:
-        measures = measures_for(self.window().width())
-        self.setFixedHeight(measures.header)
-        self._bar.setFixedHeight(measures.top_bar)
 
     @property
     def _is_disconnected(self) -> bool:
@@ -291,31 +285,27 @@ class Header(QFrame):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window."""
         super().resizeEvent(event)
-        self._fit_height()
+        measures = measures_for(self.window().width())
+        self.setFixedHeight(measures.header)
+        self._bar.setFixedHeight(measures.top_bar)
         self._show_bar()
 
     def _build(self) -> None:
-        self._bar, self._below = QWidget(), QWidget()
+        self._bar = QWidget()
         self._bar.setObjectName("bar")
-        self._lower = hbox(self.heading, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
-        self._below.setLayout(self._lower)
-        self.setLayout(vbox(self._bar, self._below))
+        titles = self.cluster, self.badge, self.insecure, self.time, self.domain
+        controls = self.live, self.range, self.pause, self.search, self.subscriptions
+        margins = MARGIN - PADDING, 0, MARGIN - PADDING, 0
+        self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
+        below, actions = QWidget(), (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
+        self._lower = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
+        below.setLayout(self._lower)
+        self.setLayout(vbox(self._bar, below))
         self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
-        row = QHBoxLayout(self._bar)
-        row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         for button in (self.cluster, self.live):
             button.allow_shrinking()
-        row.addWidget(self.cluster)
-        row.addWidget(self.badge)
-        row.addWidget(self.insecure)
         show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
-        row.addWidget(self.time)
-        row.addWidget(self.domain, 1)
-        row.setSpacing(PADDING)
-        for control in (self.live, self.range, self.pause, self.search, self.subscriptions):
-            row.addWidget(control)
-        for action in self._actions:
-            self._lower.addWidget(action)
+        for action in actions:
             action.hide()
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))

@@ -6,9 +6,10 @@ from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.navigator import latest_version
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.window.panels import Panels
+from helios_desktop.qt.window.side_panel import SidePanel
 
 
 class IncidentController:
@@ -18,50 +19,50 @@ class IncidentController:
     changed.
     """
 
-    def __init__(self, view: ViewContext, panels: Panels) -> None:
-        self._view, self._panels = view, panels
-        self._refreshed: tuple[object, ...] = ()
+    def __init__(self, view: ViewContext, side: SidePanel, charts: GraphsPanel) -> None:
+        self._view, self._side, self._charts = view, side, charts
+        self._refreshed: object = None
         view.leaving_cluster.connect(self._leave)
         view.time_changed.connect(self._update)
         view.navigator.incident_opened.connect(self._open)
         view.appearance_changed.connect(self._update)
-        panels.side.closed.connect(self.refresh)
-        panels.why_requested.connect(self._explain)
+        side.closed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Update the description of an ongoing incident, once per second or if the headline changes.
 
         If the user has closed the *Why?* page, close the incident too.
         """
-        view, is_open = self._view, self._panels.side.is_open("why")
+        view, is_open = self._view, self._side.is_open("why")
         seen = is_open and (view.end_ns // NS, view.health.headline)
-        if (seen,) == self._refreshed:
+        if seen == self._refreshed:
             return
-        self._refreshed = (seen,)
+        self._refreshed = seen
         if not is_open:
             view.navigator.incident = None
         self._update()
 
-    def _explain(self) -> None:
+    def explain_headline(self) -> None:
+        """Open the *Why?* page for the health at the shown time, in place of an opened incident."""
         self._view.navigator.incident = None
         self._open()
 
     def _open(self) -> None:
         view = self._view
         view.open_node(None)
-        self._panels.side.open("why")
-        self._refreshed = ()
+        self._side.open("why")
+        self._refreshed = None
         self._update()
         if view.navigator.incident is not None and view.description is not None and not view.is_present:
-            self._panels.charts.zoom_to(*view.description.range_ns)
+            self._charts.zoom_to(*view.description.range_ns)
 
     def _leave(self) -> None:
-        if self._panels.side.is_open("why"):
-            self._panels.side.close_page()
+        if self._side.is_open("why"):
+            self._side.close_page()
 
     def _description(self) -> IncidentDescription | None:
         view, shown, source = self._view, self._view.navigator.incident, self._view.source
-        if source is None or not self._panels.side.is_open("why"):
+        if source is None or not self._side.is_open("why"):
             return None
         named = headline_incident(view.state, view.health) if view.past is None else view.past.incident
         incident, last_ns = shown or (named, named.active_ns if named else None)
@@ -72,4 +73,4 @@ class IncidentController:
 
     def _update(self) -> None:
         self._view.show_description(self._description())
-        self._panels.side.refresh()
+        self._side.refresh()

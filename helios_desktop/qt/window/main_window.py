@@ -48,7 +48,6 @@ from helios_desktop.qt.widgets.dialogs import dropped_files
 from helios_desktop.qt.window.actions import action_context, window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
-from helios_desktop.qt.window.incident_controller import IncidentController
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_controller import StartController
@@ -133,7 +132,6 @@ class MainWindow(QMainWindow):
             show_error=self.show_error,
             saved=self._start_controller.add_recording,
         )
-        self.incidents = IncidentController(self.view, self.panels)
         self.command_controller = CommandController(
             self,
             settings,
@@ -269,7 +267,8 @@ class MainWindow(QMainWindow):
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.timeline.reload()
         self._show_title()
-        self.panels.show_jump()
+        self.panels.banner.reset_problems()
+        self.panels.charts.redraw()
         self.pacer.request_refresh()
 
     # Input
@@ -389,7 +388,6 @@ class MainWindow(QMainWindow):
             self._connect_controller, self.playback_controller, self.settings_controller
         )
         self.panels.add_actions(self.commands)
-        self.pacer.add(self.panels, self.incidents.refresh)
         self.panels.add_to_pacer(self.pacer)
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)

@@ -3,7 +3,7 @@
 from functools import partial
 from typing import Final
 
-from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
+from PySide6.QtCore import QEvent, QObject, QSettings, Qt
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QSplitter, QWidget
 
@@ -33,6 +33,7 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
+from helios_desktop.qt.window.incident_controller import IncidentController
 from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -64,9 +65,6 @@ class Panels(QWidget):
         selected: The number of the selected event, if any.
     """
 
-    why_requested = Signal()
-    """The user asked for the *Why?* page, which explains the cluster's health at the shown time."""
-
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
@@ -94,6 +92,7 @@ class Panels(QWidget):
         self._is_wide: bool | None = None
         self._build()
         self._connect_signals()
+        self._incidents = IncidentController(view, self.side, self.charts)
 
     def _show_source(self) -> None:
         """Keep the selection after signing in again, because the events have the numbers of the journal."""
@@ -107,6 +106,7 @@ class Panels(QWidget):
 
     def add_to_pacer(self, pacer: Pacer) -> None:
         """Make `pacer` refresh the header, the banner and the panels of this page. Call it once."""
+        pacer.add(self, self._incidents.refresh)
         # The banner must also be refreshed while it is hidden, so it depends on the visibility of the header.
         pacer.add(self.header, self.header.refresh)
         pacer.add(self.header, self.banner.refresh)
@@ -168,11 +168,6 @@ class Panels(QWidget):
             page.add_button("Copy as text", page.copy_text)
             page.add_action("Bookmark", commands["notes.bookmark"])
 
-    def show_jump(self) -> None:
-        """Redraw the graphs and reset the banner's connection problems. Call it if the history was replaced."""
-        self.banner.reset_problems()
-        self.charts.redraw()
-
     def _show_connection(self) -> None:
         """Open the node with the worst connection, or else a message that was not understood, or else the leader."""
         view = self._view
@@ -194,7 +189,7 @@ class Panels(QWidget):
 
     def show_why(self) -> None:
         """Open the explanation of the health in the side panel."""
-        self.why_requested.emit()
+        self._incidents.explain_headline()
         self.header.refresh()
 
     def close_files(self) -> None:

@@ -4,7 +4,7 @@ from functools import partial
 from typing import Any, Final
 
 from PySide6.QtCore import QPoint, QSize, Qt, QTimer
-from PySide6.QtGui import QHideEvent, QKeyEvent, QShowEvent
+from PySide6.QtGui import QHideEvent, QKeyEvent
 from PySide6.QtWidgets import QFrame
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
@@ -112,18 +112,12 @@ class SubscriptionsPopover(QFrame):
         self.resize(width, self.heightForWidth(width))
         corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
         self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
-
         self.show()
-
+        self._timer.start()
         self.switches[Topic.STATUS].setFocus()
 
-    def showEvent(self, event: QShowEvent) -> None:
-        """Update the rates while it is open."""
-        super().showEvent(event)
-        self._timer.start()
-
     def hideEvent(self, event: QHideEvent) -> None:
-        """Stop updating."""
+        """Stop updating the rates."""
         super().hideEvent(event)
         self._timer.stop()
 
