@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands_between
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import Period, series_keys
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
     Point,
@@ -175,7 +175,7 @@ class GraphRow:
     def update(self, data: VisibleData) -> None:
         """Compute the lines, the axis and the reading for the time range."""
         self.data, topic = data, self.definition.topic
-        keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping
+        keys = series_keys(data.periods)
         self.off = [] if topic is None else visible_off_spans(data.periods, topic, data.scale)
         lines = self.definition.lines(keys, data.state)
         wanted = (line for line in lines if data.node in (None, line.member) or not line.is_member)

@@ -1,6 +1,6 @@
 """What is known about a stretch of time: its state, series and incidents."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from typing import NamedTuple, Protocol
 
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
@@ -35,3 +35,8 @@ class Period(NamedTuple):
     series: SeriesSource
     incidents: tuple[Incident, ...]
     is_reduced: bool = False
+
+
+def series_keys(periods: Iterable[Period]) -> set[SeriesKey]:
+    """Return the keys of the series that any of the periods has."""
+    return {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping

@@ -16,7 +16,6 @@ from PySide6.QtCore import (
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import (
@@ -25,7 +24,7 @@ from helios_desktop.core.graphs.definitions import (
 )
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import senders_of
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import Period, series_keys
 from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
@@ -115,7 +114,6 @@ class GraphCanvas(QWidget):
         self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
         self._unusual: Sequence[SpanS] = ()
-        self._follower: str | None = None
         self.pointed_ns: int | None = None
         self.notes: Sequence[Note] = ()
         self.data = VisibleData((), self.scale, 0, view.latest)
@@ -356,17 +354,17 @@ class GraphCanvas(QWidget):
         start_s, end_s = self._visible_s(width)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._loader.request(view, source, self.scale)
-        keys: set[SeriesKey] = {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
+        keys = series_keys(periods)
         self.selection.update_source(keys, view.latest)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
-        self._follower = view.node if has_graphs and view.node != view.latest_health.leader else None
+        follower = view.node if has_graphs and view.node != view.latest_health.leader else None
         self.lanes.update(periods, view.latest_health, self.scale)
         if self.lanes_px != self._lanes_px or len(self.shown.wanted) != self._graph_count:
             self._lanes_px, self._graph_count = self.lanes_px, len(self.shown.wanted)
             self.heights_changed.emit()
         self._is_stale = False
-        self.data = self._visible_data(periods)
+        self.data = self._visible_data(periods, follower)
         self._style = self._style_of(periods)
         self.shown.show_all_lines(except_in=self.shown.wanted)
         explained: set[str] = set()
@@ -392,7 +390,7 @@ class GraphCanvas(QWidget):
         if text != self.accessibleDescription() and not is_being_read:
             self.setAccessibleDescription(text)
 
-    def _visible_data(self, periods: Sequence[Period]) -> VisibleData:
+    def _visible_data(self, periods: Sequence[Period], follower: str | None) -> VisibleData:
         view = self.view
         stopped = "no leader" if view.latest_health.has_leader is False else "writes stopped"
         return VisibleData(
@@ -403,7 +401,7 @@ class GraphCanvas(QWidget):
             stopped if view.is_present and view.health.writes is Writes.STOPPED else "",
             self.range.selected,
             self._read_ns,
-            self._follower,
+            follower,
             blind_since_ns(view.latest),
             placeholder=graph_placeholder,
             unusual=self._unusual,

@@ -30,6 +30,7 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, graph_overview
+from helios_desktop.core.graphs.periods import series_keys
 from helios_desktop.core.graphs.samples import median
 from helios_desktop.core.model.formatting import clock_style, row_time_text
 from helios_desktop.core.model.topics import Topic
@@ -62,7 +63,7 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
     The latency and the commit rate are listed only while they are not in view.
     """
     usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
-    keys = _series_keys(panel)
+    keys = series_keys(panel.data.periods)
     graphs = [
         ListedGraph(key, title)
         for key, title in panel.selection.titles.items()
@@ -107,7 +108,7 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
 
 def offered_graphs(panel: GraphsPanel, keys: Sequence[str]) -> dict[str, str]:
     """Return the titles, by key, of those of an incident's graphs that have data and are not in view."""
-    titles, known = panel.selection.titles, _series_keys(panel)
+    titles, known = panel.selection.titles, series_keys(panel.data.periods)
     hidden = (key for key in panel.selection.available(keys) if not _is_in_view(panel, key))
     return {key: titles[key] for key in hidden if _has_data(panel, key, known)}
 
@@ -133,7 +134,7 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
     """Return `listed_graphs` as a menu, for a window without room for the list. It is deleted when it closes."""
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-    keys = _series_keys(panel)
+    keys = series_keys(panel.data.periods)
     if when := _past_text(panel):
         menu.addAction(when).setEnabled(False)
     for row in listed_graphs(panel):
@@ -150,10 +151,6 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
         action.setChecked(_is_in_view(panel, row.key))
         action.triggered.connect(partial(toggle_in_view, panel, row.key))
     return menu
-
-
-def _series_keys(panel: GraphsPanel) -> set[SeriesKey]:
-    return {key for period in panel.data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
 
 
 def _item_of(row: ListedGraph) -> QTreeWidgetItem:
@@ -227,7 +224,7 @@ class GraphList(QTreeWidget):
 
     def _show_values(self) -> None:
         """Fill only the rows in view, because there can be over a hundred."""
-        panel, theme, keys = self._panel, self._panel.view.theme, _series_keys(self._panel)
+        panel, theme, keys = self._panel, self._panel.view.theme, series_keys(self._panel.data.periods)
         top, count = self.verticalScrollBar().value(), self.height() // self.fontMetrics().height() + 1
         for row, item in list(self.rows.items())[top : top + count]:
             item.setForeground(_NAME, theme.text)

@@ -23,6 +23,7 @@ from helios_desktop.core.graphs.definitions import (
     metric_graphs,
 )
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
+from helios_desktop.core.graphs.periods import series_keys
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG)
@@ -84,8 +85,7 @@ class GraphSelection:
     def available(self, keys: Iterable[str]) -> list[str]:
         """Filter graph keys, such as "lag", to the graphs that the shown source offers, in the same order.
 
-        `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs. If no key remains, return
-        the keys of the source's latency graph and of the commit rate.
+        `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs.
         """
         between_members = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
         found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
@@ -120,7 +120,7 @@ class GraphSelection:
 
     def peak_text(self, rpc: str, data: VisibleData) -> str:
         """Return the highest latency of `rpc`, a key of `latencies`, in `data` as `peak 80 ms`; "" without samples."""
-        keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
+        keys = series_keys(data.periods)
         graph = GraphRow(latency_graph(keys, rpc, self._statistic_of(rpc)))
         graph.update(data)
         peaks = [line.visible.values.max() for line in graph.read_lines if len(line.visible.values)]
@@ -128,7 +128,7 @@ class GraphSelection:
 
     def default_latency(self, data: VisibleData) -> GraphRow:
         """Return the latency graph of all nodes for `data`, whatever the user has chosen to see."""
-        keys = {key for period in data.periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
+        keys = series_keys(data.periods)
         firsts = (latency_graph(keys, rpc, statistics[0]) for rpc, statistics in self.latencies.items())
         graph = GraphRow(next(firsts, self.graphs[self.latency].definition))
         graph.update(data._replace(node=None))
