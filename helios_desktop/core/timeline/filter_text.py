@@ -4,7 +4,7 @@ An example: `node:node3 type:leader_change -source:node1 election -snapshot`.
 """
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
@@ -66,7 +66,8 @@ def parse_filter(text: str) -> EventFilter:
                 continue
             found = frozenset(values)
             if key == "topic":
-                key, found = "type", frozenset().union(*(types_of(_parse_topic(value)) for value in values))
+                topics = (Topic(_parse_name("topic", value, list(Topic))) for value in values)
+                key, found = "type", frozenset().union(*map(types_of, topics))
             names[key, is_hidden] = names.get((key, is_hidden), frozenset()) | found
     severities = _severities(names)
     event_filter = EventFilter(
@@ -182,21 +183,15 @@ def _severities(names: Mapping[tuple[str, bool], frozenset[str]]) -> frozenset[S
 
 
 def _parse_severity(name: str) -> Severity:
-    found = [severity for known, severity in _SEVERITIES.items() if known.startswith(name.lower())]
-    if not found:
-        raise _unknown("severity", name, _SEVERITIES)
-    return found[0]
+    return _SEVERITIES[_parse_name("severity", name, _SEVERITIES)]
 
 
-def _parse_topic(name: str) -> Topic:
-    found = [topic for topic in Topic if topic.value.startswith(name.lower())]
-    if not found:
-        raise _unknown("topic", name, Topic)
-    return found[0]
-
-
-def _unknown(key: str, name: str, known: Iterable[str]) -> FilterTextError:
-    return FilterTextError(f"Unknown {key} “{name}”. Known: {', '.join(known)}.")
+def _parse_name(key: str, prefix: str, known: Collection[str]) -> str:
+    """Return the first of the `known` values of a key that begins with `prefix`."""
+    for name in known:
+        if name.startswith(prefix.lower()):
+            return name
+    raise FilterTextError(f"Unknown {key} “{prefix}”. Known: {', '.join(known)}.")
 
 
 def _parse_time(key: str, text: str) -> int:

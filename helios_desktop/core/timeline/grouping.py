@@ -104,12 +104,10 @@ def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
 
 def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) -> bool:
     """Return whether a row joins the group that ends with `last`. `winner` has ended the latest election, if any."""
+    if row.is_unread or row.kind is RowKind.SNAPSHOTS:
+        return True
     pause_ns = row.at_ns - last.at_ns
     match row.kind:
-        case _ if row.is_unread:
-            return True
-        case RowKind.SNAPSHOTS:
-            return True
         case RowKind.ERRORS:
             return pause_ns <= REPEAT_NS
         case RowKind.ELECTIONS:
