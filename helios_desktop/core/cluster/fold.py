@@ -328,17 +328,14 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
 def _connection_events(
     state: ClusterState, before: ObserverState, change: ConnectionChange, observation: Observation
 ) -> list[Event]:
-    is_same = (change.phase, change.cause, change.attempt) == (
-        before.connection.phase,
-        before.connection.cause,
-        before.connection.attempt,
-    )
+    old = before.connection
+    is_same = (change.phase, change.cause, change.attempt) == (old.phase, old.cause, old.attempt)
     if is_same or not before.capabilities.has_connection:
         return []
     types = []
-    if change.phase in FAILED and before.connection.phase in CONNECTED:
+    if change.phase in FAILED and old.phase in CONNECTED:
         types.append("connection_lost")
-    elif change.phase in FAILED and not before.connection.attempt and is_failure_a_gap(state, before):
+    elif change.phase in FAILED and not old.attempt and is_failure_a_gap(state, before):
         types.append("connection_failed")
     is_rejected = change.phase is Phase.REJECTED or (
         change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE
@@ -356,7 +353,7 @@ def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:
     return replace(state, gaps=end_gaps_of_removed(state.gaps, state.now_ns, names)) if names else state
 
 
-def _remember(state: ClusterState, events: list[Event], observer: str, missing: str = "") -> FoldResult:
+def _remember(state: ClusterState, events: list[Event], observer: str, missing: str) -> FoldResult:
     """Remember events that another report may complete, and count what was inferred from this observer's reports."""
     state = remember_events(state, events, missing)
     inferred = confirmed = 0

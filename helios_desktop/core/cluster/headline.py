@@ -91,21 +91,14 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
     names: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
     for observer in sorted(state.observers.values(), key=lambda observer: observer.connection.phase is not Phase.LIVE):
-        if observer.is_down or observer.connection.phase is Phase.REJECTED:
-            cause = Cause.STATUS_TIMED_OUT if observer.connection.phase is Phase.LIVE else observer.connection.cause
-            text = str(
-                explain(
-                    cause,
-                    observer.connection.detail.removeprefix(f"{observer.name}: "),
-                    observer.server,
-                    observer.connection.diagnosis,
-                )
-            )
-            if observer.connection.phase is Phase.LIVE:
-                text = adviser_of([observer]).missing_status(observer.report) or text
-            names.setdefault(" ".join(condition.text for condition in observer.report.conditions) or text, []).append(
-                observer.name
-            )
+        connection, is_live = observer.connection, observer.connection.phase is Phase.LIVE
+        if observer.is_down or connection.phase is Phase.REJECTED:
+            cause = Cause.STATUS_TIMED_OUT if is_live else connection.cause
+            detail = connection.detail.removeprefix(f"{observer.name}: ")
+            failure = str(explain(cause, detail, observer.server, connection.diagnosis))
+            advice = adviser_of([observer]).missing_status(observer.report) if is_live else ""
+            proved = " ".join(condition.text for condition in observer.report.conditions)
+            names.setdefault(proved or advice or failure, []).append(observer.name)
     sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
 
@@ -144,10 +137,8 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
         return "An election is in progress." if facts.leadership.exists is False else text
     if any(member.reachability is Reachability.PARTITIONED for member in facts.members.values()):
         side = [node for node, member in facts.members.items() if member.reachability is Reachability.REACHABLE]
-        if (
-            facts.writes.writes is Writes.WORKING
-            and len(facts.evidence.voters.intersection(side)) >= facts.evidence.quorum
-        ):
+        has_quorum = len(facts.evidence.voters.intersection(side)) >= facts.evidence.quorum
+        if facts.writes.writes is Writes.WORKING and has_quorum:
             text = f"Writes work on {members_text(side)}."
     if tolerance is None:
         return text
@@ -189,12 +180,9 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     if observer.connection.cause is Cause.NO_RESPONSE:
         text = f"{node} does not respond to Helios Desktop."
         return text if observer.is_tunnel_in_doubt else f"{text} It may be starting, or at its limit of open files."
-    if (
-        observer.connection.phase is Phase.LIVE
-        and observer.freshness.last_status_ns is not None
-        and node not in evidence.valid
-    ):
-        return f"{node} has not responded for {age_text(evidence.now_ns - observer.freshness.last_status_ns)}."
+    last_ns = observer.freshness.last_status_ns
+    if observer.connection.phase is Phase.LIVE and last_ns is not None and node not in evidence.valid:
+        return f"{node} has not responded for {age_text(evidence.now_ns - last_ns)}."
     is_first = observer.connection.phase is Phase.CONNECTING and not observer.connection.epoch
     is_due = is_first and evidence.now_ns - (observer.connection.since_ns or 0) < _FIRST_STATUS_NS
     return f"Waiting for the first status of {node}." if is_due else ""

@@ -109,10 +109,8 @@ def after_report(
             )
         state = replace(state, term=term)
     is_due = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
-    is_due = is_due or new.conditions is not old.conditions
-    if after.connection.is_catching_up or not (
-        is_due or state.members is not members or _shape(before) != _shape(after)
-    ):
+    has_changed = new.conditions is not old.conditions or state.members is not members
+    if after.connection.is_catching_up or not (is_due or has_changed or _shape(before) != _shape(after)):
         return state, events
     state, found = update_view(state, observation, old.last_report)
     return state, events + found
@@ -303,11 +301,7 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
 def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether the election was seen: the leader, or else its followers, were in another state just before."""
     own = evidence.observers.get(leadership.leader or "")
-    if (
-        own is not None
-        and own.report.restart is not None
-        and evidence.now_ns - own.report.restart.at_ns <= own.valid_ns
-    ):
+    if own and own.report.restart and evidence.now_ns - own.report.restart.at_ns <= own.valid_ns:
         return True
     return any(
         evidence.now_ns - status.at_ns <= 2 * observer.valid_ns
@@ -397,11 +391,9 @@ def _do_links_fail(facts: Facts, findings: Sequence[Finding]) -> bool:
 
 
 def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHealth:
-    own = (
-        finding for finding in findings if member.id in finding.nodes and RULES[finding.cause].scope is not Scope.EFFECT
-    )
-    for finding in own:
-        if finding.level is not Health.HEALTHY or RULES[finding.cause].scope is Scope.CONDITION:
+    for finding in (finding for finding in findings if member.id in finding.nodes):
+        scope = RULES[finding.cause].scope
+        if scope is Scope.CONDITION or (scope is Scope.CAUSE and finding.level is not Health.HEALTHY):
             is_stopped = finding.cause == "stopped" and not finding.is_probable
             return replace(member, label=finding.label, is_stopped=is_stopped)
     return member

@@ -81,12 +81,12 @@ def find_leadership(evidence: Evidence) -> Leadership:
         # Without heartbeats, they would have become candidates.
         if len(reported_ns) >= evidence.quorum:
             return Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
-    stopped = [
-        node
-        for node, observer in evidence.observers.items()
-        if node in evidence.voters and is_reported_stopped(observer)
-    ]
-    return Leadership(False if evidence.lacks_quorum_without(len(leaderless) + len(stopped)) else None)
+    return Leadership(False if evidence.lacks_quorum_without(len(leaderless) + len(stopped_voters(evidence))) else None)
+
+
+def stopped_voters(evidence: Evidence) -> frozenset[str]:
+    """Return the voters whose connected servers report that they are stopped."""
+    return evidence.voters & {node for node, observer in evidence.observers.items() if is_reported_stopped(observer)}
 
 
 def is_reported_stopped(observer: ObserverState) -> bool:

@@ -9,7 +9,12 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, is_busy, was_busy_at
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
-from helios_desktop.core.cluster.health.leader import ELECTION_NS, Leadership, is_reported_stopped, is_steady_follower
+from helios_desktop.core.cluster.health.leader import (
+    ELECTION_NS,
+    Leadership,
+    is_steady_follower,
+    stopped_voters,
+)
 from helios_desktop.core.cluster.health.signs import (
     BLOCKED_NS,
     JITTER_NS,
@@ -261,7 +266,7 @@ def _overlap(evidence: Evidence, downtimes: Sequence[Outage]) -> Outage | None:
 
 def _leaderless_until_ns(evidence: Evidence) -> int:
     """Return until when statuses show that too few members were left for a leader. Older ones do not matter."""
-    stopped = {node for node, observer in evidence.observers.items() if is_reported_stopped(observer)} & evidence.voters
+    stopped = stopped_voters(evidence)
     statuses = filter(None, map(evidence.status, evidence.voters - stopped))
     times_ns = sorted((status.after_ns for status in statuses if status.has_leader is False), reverse=True)
     return next(

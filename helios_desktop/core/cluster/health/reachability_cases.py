@@ -15,8 +15,9 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.commits import is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence, PeerContact
 from helios_desktop.core.cluster.health.lateness import has_slept
-from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
+from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped, stopped_voters
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
+from helios_desktop.core.cluster.health.signs import unchanged_statuses
 from helios_desktop.core.cluster.health.witness import find_witness
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason, Silence
@@ -186,13 +187,8 @@ def _has_missed_writes(observer: ObserverState, evidence: Evidence) -> bool:
 
     Without PreVote, a member that receives nothing deposes each leader before a report can show that leader.
     """
-    statuses = observer.report.statuses
-    stuck = list(
-        takewhile(
-            lambda status: status.role is Role.CANDIDATE and status.commit_index == statuses[-1].commit_index,
-            reversed(statuses),
-        )
-    )
+    standing = unchanged_statuses(observer.report.statuses, "commit_index")
+    stuck = list(takewhile(lambda status: status.role is Role.CANDIDATE, standing))
     return bool(stuck) and any(
         stuck[-1].at_ns <= rise.after_ns and NS < stuck[0].after_ns - rise.at_ns <= observer.valid_ns
         for rise in evidence.state.writes.rises
@@ -314,7 +310,7 @@ def _why_left_out(member: _Member, report: MemberReport) -> tuple[str, int]:
     has_lasted = bool(unled) and last.after_ns - unled[-1].at_ns >= evidence.capabilities.contact_timeout_ns - NS
     if has_lasted and evidence.has_no_leader(member.node) and _are_others_led(member, last.after_ns):
         return "has no leader although the others have one", unled[-1].at_ns
-    standing = list(takewhile(lambda status: status.commit_index == last.commit_index, reversed(report.statuses)))
+    standing = unchanged_statuses(report.statuses, "commit_index")
     # Some servers pass on a commit only with the next entry.
     missed = (rise for rise in evidence.state.writes.rises if rise.progress > (last.commit_index or math.inf) + 1)
     first = next(missed, None)
@@ -348,8 +344,7 @@ def _other_claimant(member: _Member) -> MemberHealth | None:
     evidence, leadership = member.evidence, member.leadership
     if member.valid is None or not (report := member.valid.report).has_role(Role.LEADER):
         return None
-    stopped = [other for other, observer in evidence.observers.items() if is_reported_stopped(observer)]
-    if evidence.lacks_quorum_without(len(evidence.voters.intersection(stopped))):
+    if evidence.lacks_quorum_without(len(stopped_voters(evidence))):
         return member.has(Reachability.REACHABLE, "reports that it is running", member.own)
     led_ns = _later_leader_ns(report.term, evidence, leadership)
     # Its report came after that of the new leader, so it does not just come from before the election.
@@ -425,10 +420,8 @@ def _without_links(member: _Member) -> MemberHealth | None:
     """Each member with metrics lacks a link for it. Run: `power-off-two`."""
     if member.observer is None or (witness := _find_link_witness(member.evidence)) is None:
         return None
-    text, shown_by = (
-        "responds neither to the monitor nor to its peers",
-        member.evidence.observers[witness].report.measured,
-    )
+    text = "responds neither to the monitor nor to its peers"
+    shown_by = member.evidence.observers[witness].report.measured
     return member.has(Reachability.UNREACHABLE, text, shown_by, member.last_ns)
 
 

@@ -39,7 +39,7 @@ def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
     return evidence.valid[node].report.statuses if evidence.status(node) is not None else ()
 
 
-def _standing(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
+def unchanged_statuses(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
     """Return the last statuses in which a field has its present value, newest first."""
     return list(takewhile(lambda status: getattr(status, field) == getattr(statuses[-1], field), reversed(statuses)))
 
@@ -143,10 +143,8 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     must reach `MIN_WAITING`, and the median must exceed one write per node.
     """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
-    totals = [
-        sum(at_once)
-        for at_once in zip(*(member_counts for member_counts in counts if len(member_counts) == 3), strict=True)
-    ]
+    complete = [member_counts for member_counts in counts if len(member_counts) == 3]
+    totals = [sum(at_once) for at_once in zip(*complete, strict=True)]
     per_s = max((_applied_per_s(statuses_of(evidence, node)) for node in nodes), default=0)
     # A periodic client can be in step with the polls, so that each of them finds its write in flight.
     do_wait = totals and min(totals) >= MIN_WAITING and median_low(totals) > len(nodes)
@@ -191,7 +189,7 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 def stuck_since_ns(evidence: Evidence, node: str) -> int:
     """Return since when the statuses that are kept show the same commit index; 1 if the member has sent none."""
     statuses = statuses_of(evidence, node)
-    return _standing(statuses, "commit_index")[-1].at_ns if statuses else 1
+    return unchanged_statuses(statuses, "commit_index")[-1].at_ns if statuses else 1
 
 
 def why_blocked(evidence: Evidence, node: str) -> str:
@@ -211,13 +209,13 @@ def why_blocked(evidence: Evidence, node: str) -> str:
         can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
         since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
         if can_wait and observer.report.has_role(Role.FOLLOWER):
-            since_ns = max(since_ns, _standing(statuses, "has_leader")[-1].at_ns)
+            since_ns = max(since_ns, unchanged_statuses(statuses, "has_leader")[-1].at_ns)
         return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
     if evidence.leader_of(node) is None and _votes_in_vain(evidence, statuses):
         return "has no leader"
     if is_stuck_leader(evidence, node) or _appends_in_vain(evidence, statuses):
         return "commits nothing, although writes are pending"
-    standing = _standing(statuses, "applied_index")
+    standing = unchanged_statuses(statuses, "applied_index")
     if _stood_ns(evidence, standing) < blocked_ns:
         return ""
     if (standing[0].unapplied and standing[1].unapplied) or twice(evidence, node, "pending"):
@@ -237,7 +235,7 @@ def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
 
 def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
     """Return whether a follower has gone through two elections, its own or a candidate's, without a commit."""
-    standing = _standing(statuses, "commit_index")
+    standing = unchanged_statuses(statuses, "commit_index")
     if len({status.term for status in standing[:3] if status.leader is None}) < 3:
         return False
     current = filter(None, map(evidence.status, evidence.valid))
@@ -247,7 +245,7 @@ def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool
 
 def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
     """Return whether a member gets new entries and no commits, as from a leader without a majority."""
-    waiting = list(takewhile(lambda status: status.uncommitted, _standing(statuses, "commit_index")))
+    waiting = list(takewhile(lambda status: status.uncommitted, unchanged_statuses(statuses, "commit_index")))
     return (
         _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS) and waiting[0].uncommitted > waiting[-1].uncommitted
     )
@@ -255,7 +253,7 @@ def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bo
 
 def is_stuck_leader(evidence: Evidence, node: str) -> bool:
     """Return whether `node` is a leader whose commit index has stopped rising although it has entries to commit."""
-    standing = _standing(statuses_of(evidence, node), "commit_index")
+    standing = unchanged_statuses(statuses_of(evidence, node), "commit_index")
     if not standing or standing[0].role is not Role.LEADER or standing[0].commit_index is None:
         return False
     commit_index = standing[0].commit_index

@@ -309,30 +309,26 @@ class _Facts:
             return False
         return not any(node in self.blocked or signs.has_waiting(evidence, node) for node in active)
 
+    @cached_property
+    def usual_pause_ns(self) -> int:
+        """The longest of the last pauses between writes; 0 if there are too few."""
+        return commits.usual_pause_ns(self.evidence)
+
     @property
     def wrote_on_time(self) -> bool:
         """The next write is not overdue."""
-        return (
-            self.quiet_ns
-            <= max(self.evidence.capabilities.status_period_ns, commits.usual_pause_ns(self.evidence)) + 2 * NS
-        )
+        return self.quiet_ns <= max(self.evidence.capabilities.status_period_ns, self.usual_pause_ns) + 2 * NS
 
     @property
     def wrote_as_usual(self) -> bool:
         """The last write is within three usual pauses, so that a write every few seconds does not flicker."""
-        return self.quiet_ns <= min(
-            max(3 * commits.usual_pause_ns(self.evidence), self.evidence.paced(_MIN_IDLE_NS)), commits.MAX_GAP_NS
-        )
+        return self.quiet_ns <= min(max(3 * self.usual_pause_ns, self.evidence.paced(_MIN_IDLE_NS)), commits.MAX_GAP_NS)
 
     @property
     def paused_unmeasured(self) -> bool:
         """Regular writes have ended lately, and the metrics that would show pending ones are missing."""
         evidence = self.evidence
-        was_regular = (
-            len(self.history.rises) == KEPT_RISES
-            and commits.usual_pause_ns(self.evidence)
-            and self.quiet_ns <= _SUSPICIOUS_NS
-        )
+        was_regular = len(self.history.rises) == KEPT_RISES and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
         is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, self.active))
         return bool(was_regular) and is_unmeasured
 
@@ -430,10 +426,8 @@ def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[s
     free = [node for node in active if node not in blocked] or active
     if free and all(signs.is_behind(evidence, node) or signs.has_slow_syncs(evidence, node) for node in free):
         return tuple(free)
-    outages = evidence.state.outages
-    if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < evidence.paced(
-        signs.REQUEST_TIMEOUT_NS
-    ):
+    ends_ns = (outage.ended_ns or evidence.now_ns for outage in evidence.state.outages[-1:])
+    if any(evidence.now_ns - end_ns < evidence.paced(signs.REQUEST_TIMEOUT_NS) for end_ns in ends_ns):
         return ()  # what fails now was sent during the outage
     found = tuple(node for node in active if signs.piles_up(evidence, node) or signs.keeps_failing(evidence, node))
     if found or signs.waiting_s(evidence, active) < signs.slow_wait_s(evidence):

@@ -166,9 +166,7 @@ def describe_incident(
         zone: The time zone for the times in the texts.
         last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
     """
-    lasting = next(
-        (other_incident for other_incident in state.open_incidents if other_incident.key == incident.key), None
-    )
+    lasting = {known.key: known for known in state.open_incidents}.get(incident.key)
     incident = lasting if lasting is not None and incident.until_ns is None else incident
     if incident is not lasting and (outage := incident.outage) is not None and outage.ended_ns is None:
         # No event says that an outage goes on, but the graphs show it.
@@ -267,12 +265,8 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
         return f"{why} {cause} left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
     if any(fault.was_leader for fault in part) and incident.new_leader not in (None, *incident.nodes):
         return f"{why} The other members elected a new leader."
-    if (
-        votes
-        and is_loss
-        and votes.left == votes.quorum < votes.voters
-        and not (outage or incident.saw_outage or is_lasting)
-    ):
+    was_close = votes is not None and votes.left == votes.quorum < votes.voters
+    if is_loss and was_close and not (outage or incident.saw_outage or is_lasting):
         return f"{why} One more failure would have stopped writes."
     return why
 
@@ -342,8 +336,8 @@ def _fault_marks(incident: Incident, part: Part) -> Iterator[TimelineMark]:
     """Yield the beginning and the end of the only kind of fault in an incident."""
     first, last, rule = part[0], max(part, key=lambda fault: fault.until_ns or 0), RULES[part[0].cause]
 
-    def mark(at_ns: int, template: str, more: str = "") -> TimelineMark:
-        return TimelineMark(at_ns, capitalized(template.format_map(_words(part)), *incident.nodes), more)
+    def mark(at_ns: int, template: str) -> TimelineMark:
+        return TimelineMark(at_ns, capitalized(template.format_map(_words(part)), *incident.nodes))
 
     if first.is_past and first.node:
         yield mark(first.since_ns, "{nodes} {was} last seen working")

@@ -170,10 +170,7 @@ def close_connection(observer: ObserverState) -> ObserverState:
     The observer becomes stale, its subscriptions are unconfirmed, and `opened_ns`, `is_catching_up` and `raft_disabled`
     are cleared. The report, the counts and the connection's phase are kept.
     """
-    topics = {
-        topic: replace(known, is_confirmed=False) if known.is_confirmed else known
-        for topic, known in observer.traffic.topics.items()
-    }
+    topics = {topic: replace(known, is_confirmed=False) for topic, known in observer.traffic.topics.items()}
     return replace(
         observer,
         raft_disabled=None,
@@ -203,14 +200,10 @@ def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
             traffic = replace(traffic, topics={**traffic.topics, **confirmed})
     if traffic is not observer.traffic:
         observer = replace(observer, traffic=traffic)
-    if not observer.freshness.is_stale:
-        last_ns = (
-            observer.freshness.last_status_ns
-            if observer.freshness.last_status_ns is not None
-            else observer.connection.opened_ns
-        )
-        if last_ns is not None and now_ns - last_ns > observer.stale_after_ns:
-            return replace(observer, freshness=replace(observer.freshness, is_stale=True))
+    freshness = observer.freshness
+    last_ns = observer.connection.opened_ns if freshness.last_status_ns is None else freshness.last_status_ns
+    if not freshness.is_stale and last_ns is not None and now_ns - last_ns > observer.stale_after_ns:
+        return replace(observer, freshness=replace(freshness, is_stale=True))
     return observer
 
 
@@ -319,9 +312,8 @@ def gaps_after(
     """
     now_ns = observation.received_ns
     gaps, ended = state.gaps, None
-    if before.connection.phase is not after.connection.phase and not (
-        after.connection.phase is Phase.LIVE and reading.may_resume
-    ):
+    awaits_resume = after.connection.phase is Phase.LIVE and reading.may_resume
+    if before.connection.phase is not after.connection.phase and not awaits_resume:
         gaps, ended = _gaps_after_phase_change(state, before, after, observation)
     elif reading.is_resumed is not None:
         # If the server continued where the last connection ended, nothing was missed.
@@ -373,16 +365,14 @@ def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int =
     The result is False if the connection is not live, or the gateway reports that its
     node is stopped.
     """
-    if (
-        observer.connection.phase is not Phase.LIVE
-        or not observer.traffic.topics[Topic.STATUS].requested
-        or observer.connection.opened_ns is None
-    ):
+    topic, opened_ns = observer.traffic.topics[Topic.STATUS], observer.connection.opened_ns
+    if not (_expects_status(observer) and topic.requested) or opened_ns is None:
         return False
-    if is_reported_down(observer):
-        return False
-    topic = observer.traffic.topics[Topic.STATUS]
-    return now_ns - max(observer.connection.opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
+    return now_ns - max(opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
+
+
+def _expects_status(observer: ObserverState) -> bool:
+    return observer.connection.phase is Phase.LIVE and not is_reported_down(observer)
 
 
 def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
@@ -392,11 +382,7 @@ def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
         `RAFT_NOT_ENABLED`, `STATUS_TIMED_OUT`, `STATUS_BY_REST` (statuses arrive only by REST) or `NO_STATUS`.
         `Cause.NONE` if no status is overdue or expected, or the member is defragmenting.
     """
-    if (
-        observer.raft_disabled is not None
-        and observer.connection.phase is Phase.LIVE
-        and not is_reported_down(observer)
-    ):
+    if observer.raft_disabled is not None and _expects_status(observer):
         return Cause.RAFT_NOT_ENABLED
     has_timed_out = observer.freshness.is_stale and observer.report.timed_out is not None
     if not (has_timed_out or is_missing_status(observer, now_ns, observer.stale_after_ns)):
@@ -406,9 +392,6 @@ def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
         return Cause.NONE
     if has_timed_out:
         return Cause.STATUS_TIMED_OUT
-    has_status = (
-        observer.freshness.last_status_ns is not None
-        and observer.connection.opened_ns is not None
-        and observer.freshness.last_status_ns >= observer.connection.opened_ns
-    )
+    last_ns, opened_ns = observer.freshness.last_status_ns, observer.connection.opened_ns
+    has_status = last_ns is not None and opened_ns is not None and last_ns >= opened_ns
     return Cause.STATUS_BY_REST if has_status and not observer.freshness.is_stale else Cause.NO_STATUS

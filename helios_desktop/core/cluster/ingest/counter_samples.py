@@ -145,9 +145,8 @@ def _sample(observer: ObserverState, now_ns: int, *, is_reported: bool) -> Obser
         last = known.get(name)
         if not is_counter(metric) or (last is None and not is_reported):
             continue
-        if last is None or now_ns - last.at_ns >= (
-            _STEP_NS if is_reported and metric.value != last.value else _IDLE_NS
-        ):
+        has_changed = is_reported and last is not None and metric.value != last.value
+        if last is None or now_ns - last.at_ns >= (_STEP_NS if has_changed else _IDLE_NS):
             last = CounterSample(now_ns, metric.value)
         samples[name] = last
     return observer if samples == known else replace(observer, counter_samples=samples)

@@ -96,16 +96,11 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
     status = after.report.status.value
     found: list[tuple[PendingEvent, Fact]] = []
     role = state.pending_events.get(("state_change", after.node, status.role))
-    if role is not None and role.missing == "term" and isinstance(role.event.body, StateChange) and status.term:
+    if role and role.missing == "term" and isinstance(role.event.body, StateChange) and status.term:
         found.append((role, replace(role.event.body, term=status.term)))
     for peer in () if after.report.members is None else after.report.members.value:
         added = state.pending_events.get(("peer_change", peer.id, "added"))
-        if (
-            added is not None
-            and added.missing == "address"
-            and isinstance(added.event.body, PeerChange)
-            and peer.address
-        ):
+        if added and added.missing == "address" and isinstance(added.event.body, PeerChange) and peer.address:
             found.append((added, replace(added.event.body, peer_address=peer.address)))
     return tuple(
         replace(

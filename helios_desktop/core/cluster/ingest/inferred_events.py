@@ -145,16 +145,13 @@ def _state_change(
     old_role, new_role = old.role.value, new.role.value
     if old_role is new_role or Role.UNKNOWN in {old_role, new_role}:
         return
-    if any(
-        report.role is not None and report.role.value is new_role and report.role.at_ns >= old.role.at_ns
-        for report in others
-    ):
+    roles = (report.role for report in others if report.role is not None)
+    if any(role.value is new_role and role.at_ns >= old.role.at_ns for role in roles):
         return
     body = StateChange(text(old_role).capitalize(), text(new_role).capitalize(), new.present_term or 0)
     event = inferred("state_change", node, body, observation, last)
     # The last status may have been old when it arrived.
-    is_status = old.status is not None and old.status.observation == last
-    yield replace(event, after_ns=old.status.value.after_ns) if old.status is not None and is_status else event
+    yield replace(event, after_ns=old.status.value.after_ns) if old.status and old.status.observation == last else event
 
 
 def _new_snapshot(

@@ -347,15 +347,9 @@ class Rule:
         node, value = proved.nodes[0] if len(proved.nodes) == 1 else "", proved.value or 0
         kind = f"{self.name}:{proved.variant}" if proved.variant else self.name
         first = Clue(kind=kind, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value)
-        text = "A related line:"
-        clues = [
-            first,
-            *(
-                replace(first, kind=f"{self.name}:2", node="", text=text, message=observation)
-                for observation in proved.evidence[1:2]
-            ),
-        ]
-        return (*clues, *(Clue(kind=LOST_CLUE, node=node) for node in proved.nodes if proved.is_lost))
+        related = replace(first, kind=f"{self.name}:2", node="", text="A related line:")
+        second = (replace(related, message=observation) for observation in proved.evidence[1:2])
+        return (first, *second, *(Clue(kind=LOST_CLUE, node=node) for node in proved.nodes if proved.is_lost))
 
     def _with_clues(self, found: Finding) -> Finding:
         if found.clues:

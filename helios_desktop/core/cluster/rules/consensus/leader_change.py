@@ -26,22 +26,16 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # What led to the election began with the pause of the writes.
         if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
             since_ns = paused_ns
-        yield Finding(
-            text=as_sentence(detail),
-            level=Health.HEALTHY,
-            since_ns=since_ns,
-            until_ns=elected[-1].since_ns,
-            detail=detail,
-        )
+        yield _note(detail, since_ns, elected[-1].since_ns)
     elif facts.leadership.leader is None and facts.state.outages:
         # Commits in a new term show an election even if no member names its winner.
         outage = facts.state.outages[-1]
         if outage.is_leaderless and outage.ended_ns is not None and facts.now_ns - outage.ended_ns <= _RECENT_NS:
-            detail = "there was an election"
-            since_ns, until_ns = outage.began_ns[1], outage.ended_ns
-            yield Finding(
-                text=as_sentence(detail), level=Health.HEALTHY, since_ns=since_ns, until_ns=until_ns, detail=detail
-            )
+            yield _note("there was an election", outage.began_ns[1], outage.ended_ns)
+
+
+def _note(detail: str, since_ns: int, until_ns: int) -> Finding:
+    return Finding(text=as_sentence(detail), level=Health.HEALTHY, since_ns=since_ns, until_ns=until_ns, detail=detail)
 
 
 RULE = Rule(

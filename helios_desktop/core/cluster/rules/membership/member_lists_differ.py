@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import ListedMember
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 
@@ -22,18 +23,18 @@ def _find(facts: Facts) -> Iterator[Finding]:
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
     grace_ns = facts.evidence.paced(_GRACE_NS)
     for (node, first), (other, second) in combinations(lists, 2):
-        disputed = {member.member_id or member.id for member in first.value} ^ {
-            member.member_id or member.id for member in second.value
-        }
+        disputed = set(map(_identity, first.value)) ^ set(map(_identity, second.value))
         since_ns = max(first.at_ns, second.at_ns)
         if disputed and min(reports[node].reported_ns, reports[other].reported_ns) >= since_ns + grace_ns:
-            names = sorted(
-                {member.id for member in (*first.value, *second.value) if (member.member_id or member.id) in disputed}
-            )
+            names = sorted({member.id for member in (*first.value, *second.value) if _identity(member) in disputed})
             text = f"{node} and {other} disagree on {members_text(names)}, and so on the quorum."
             clues = local_clues(facts, "member_lists_differ", text)
             yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns, clues=clues)
             return
+
+
+def _identity(member: ListedMember) -> str:
+    return member.member_id or member.id
 
 
 RULE = Rule(

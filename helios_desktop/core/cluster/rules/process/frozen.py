@@ -17,12 +17,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
         observer = facts.evidence.observers.get(member.id)
         if observer and observer.connection.cause is Cause.NO_RESPONSE and not _is_starting(facts, member.id):
-            yield loss(
-                member,
-                f"{member.id} does not refuse connections, but does not respond.",
-                is_probable=True,
-                clue=Clue(kind="frozen", message=observer.connection.changed),
-            )
+            text = f"{member.id} does not refuse connections, but does not respond."
+            yield loss(member, text, is_probable=True, clue=Clue(kind="frozen", message=observer.connection.changed))
     yield from in_hindsight(facts, "frozen")
 
 

@@ -41,25 +41,14 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if observer is None or (member.silence and not observer.capabilities.is_own_process):
             continue  # only its gateway may be down
         if observer.report.stopped is not None:
-            yield loss(
-                member,
-                f"The gateway of {node} reports that it is stopped.",
-                clue=Clue(kind="stopped:reported", message=observer.report.stopped),
-            )
+            clue = Clue(kind="stopped:reported", message=observer.report.stopped)
+            yield loss(member, f"The gateway of {node} reports that it is stopped.", clue=clue)
         elif is_closed(observer) or _is_retrying(facts, node, observer):
-            yield loss(
-                member,
-                f"{node} refuses connections.",
-                is_probable=True,
-                clue=Clue(kind="stopped", message=observer.connection.changed),
-            )
+            clue = Clue(kind="stopped", message=observer.connection.changed)
+            yield loss(member, f"{node} refuses connections.", is_probable=True, clue=clue)
         elif _has_no_status(observer):
-            yield loss(
-                member,
-                f"The gateway of {node} responds, but has no status of it.",
-                is_probable=True,
-                clue=Clue(kind="stopped"),
-            )
+            text = f"The gateway of {node} responds, but has no status of it."
+            yield loss(member, text, is_probable=True, clue=Clue(kind="stopped"))
     for change in changes(facts, "restarted", JUST_NOW_NS):
         # A member that was removed and added again is a new process, too.
         if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
