@@ -6,7 +6,7 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from helios_desktop.core.cluster.health.replication import LinkHealth, find_links
+from helios_desktop.core.cluster.health.replication import find_link
 from helios_desktop.core.cluster.history.series import MAX_METRICS
 from helios_desktop.core.cluster.incidents.advice import node_steps
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
@@ -139,24 +139,14 @@ class NodeDetails(DetailsPage):
         """Yield what each node reports about this one."""
         view, state, now_ns = self._view, self._view.state, self._view.now_ns
         gateways = observers_by_node(state.observers.values(), connected_only=True)
-        links = {link.source: link for link in find_links(state) if link.target == node.id}
         for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, name_order(item[0]))):
             if name == node.id:
                 at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
                 yield DetailLine(name, *_own_report(gateway), at)
             elif not state.reports_replication:
                 continue  # what a peer has logged is in the incidents
-            elif name in links:
-                link = links[name]
-                emphasis = "No response." if link.health is LinkHealth.BROKEN else "It responds."
-                if link.health is LinkHealth.UNKNOWN:
-                    emphasis = "Unknown."
-                details = [f"Median round trip {latency_text(link.latency_ms)}."]
-                if link.health is LinkHealth.BROKEN or link.latency_ms is None:
-                    details = [f"{link.reason[:1].upper()}{link.reason[1:]}."] if link.reason else []
-                if link.index is not None:
-                    details.append(f"Its log matches up to {amount_text(link.index)}.")
-                yield DetailLine(name, emphasis, " ".join(details), short_time(link.reported_ns, now_ns, view.times))
+            elif name == state.health.leader and (link := find_link(state, node.id)):
+                yield DetailLine(name, link.verdict, link.details, short_time(link.reported_ns, now_ns, view.times))
             elif gateway.report.status is not None and gateway.report.status.value.leader == node.id:
                 yield DetailLine(name, "Leader.", f"{name} follows it.")
             else:
