@@ -153,10 +153,7 @@ def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) ->
             been resolved.
     """
     last = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
-    ends_ns = {key: incident.until_ns for key, (incident, _at_ns) in last.items()}
+    resolved = {key for key, (incident, _at_ns) in last.items() if incident.until_ns is not None}
     rows = {key: incident_row(*known) for key, known in last.items()}
-    for row in later:
-        end_ns = ends_ns.get(row.incident.key)
-        if end_ns is None or (row.is_open and row.last_ns < end_ns):  # the state can be from before the recorded end
-            rows[row.incident.key] = row
+    rows |= {row.incident.key: row for row in later if row.incident.key not in resolved}
     return list(rows.values())
