@@ -627,6 +627,12 @@ class ClusterState(Struct, frozen=True, gc=False):
         return any(observer.capabilities.lists_servers for observer in self.observers.values())
 
     @property
+    def is_disconnected(self) -> bool:
+        """Whether the user has closed all connections."""
+        connections = (observer.connection for observer in self.observers.values())
+        return {(connection.phase, connection.cause) for connection in connections} == {(Phase.CLOSED, Cause.ASKED)}
+
+    @property
     def source(self) -> str:
         """The cluster's key in `SOURCES`: the first source of an observer that is not Helios, else `HELIOS_SOURCE`.
 

@@ -284,7 +284,7 @@ class GraphRow:
         if leader is not None and self.data.node is None and self.definition.is_of_followers:
             if all(row.line.member != leader for row in rows):
                 rows.append(LegendRow(GraphLine(leader, SeriesKey("peer", leader, "value"))))
-            rows = [row._replace(is_leader=row.line.member == leader and row.value is None) for row in rows]
+            rows = [row._replace(is_leader=True, value=None) if row.line.member == leader else row for row in rows]
         return sorted(rows, key=lambda row: name_order(row.line.name))
 
     def _summary(self, line: ShownLine) -> LegendRow:

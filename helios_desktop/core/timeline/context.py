@@ -181,7 +181,8 @@ class Context:
             live: The current state of a live cluster; None for a file.
             now_ns: The current time, which ends the durations of the rows that still last.
         """
-        lasting = [row for known in open_rows(live, now_ns) for row in rows_of_incident(known)] if live else []
+        incidents = [] if live is None else final_rows(live) if live.is_disconnected else open_rows(live, now_ns)
+        lasting = [row for known in incidents for row in rows_of_incident(known)]
         shape = (
             self.first_ns,
             live and live.blind_spans,

@@ -18,7 +18,7 @@ from helios_desktop.core.model.formatting import (
     point_text,
 )
 from helios_desktop.core.model.health import ClusterHealth, Health
-from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
+from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS, EpochNs
@@ -131,11 +131,6 @@ class Header(QFrame):
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
 
-    @property
-    def _is_disconnected(self) -> bool:
-        connections = (observer.connection for observer in self._view.latest.observers.values())
-        return {(connection.phase, connection.cause) for connection in connections} == {(Phase.CLOSED, Cause.ASKED)}
-
     def refresh(self) -> None:
         """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
         view, source = self._view, self._view.source
@@ -146,7 +141,7 @@ class Header(QFrame):
         health, now_ns = view.health, source.now_ns()
         problem = self._problems.update(active_observers(source.state), now_ns)
         headline = headline_of(source.state, view.latest_health, problem, now_ns)
-        if self._is_disconnected:
+        if source.state.is_disconnected:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
         self._now = headline.text
         if (past := view.past) is not None:
@@ -156,7 +151,7 @@ class Header(QFrame):
         elif view.live is None:
             headline = self.summary or Headline("Reading the recording…", "", "")
             health = ClusterHealth(headline=headline.text, detail=headline.sentence, is_partial=True)
-        elif self._is_disconnected:
+        elif source.state.is_disconnected:
             health = ClusterHealth(headline=headline.text, detail=headline.sentence)
         self._level = level = shown_level(view.state, health)
         show_health(self, level)
@@ -263,9 +258,10 @@ class Header(QFrame):
         self.live.show()
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
+        is_disconnected = self._view.latest.is_disconnected
         has_failed = problem is not None and health.level is Health.UNKNOWN
-        is_lost = self._view.is_present and (self._is_disconnected or has_failed)
-        self.reconnect.setText("Connect" if self._is_disconnected else "Reconnect now")
+        is_lost = self._view.is_present and (is_disconnected or has_failed)
+        self.reconnect.setText("Connect" if is_disconnected else "Reconnect now")
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in _WRONG
         wait = "" if problem is None or not is_lost else problem.countdown(self._view.now_ns)

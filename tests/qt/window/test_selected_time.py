@@ -9,7 +9,7 @@ import pytest
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.state_at import members_at
 from helios_desktop.qt import navigator
 from helios_desktop.qt.navigator import LOADING, NOT_RECORDED
@@ -190,3 +190,43 @@ async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: F
     assert event.at_ns == window.view.now_ns == (START_S + 75) * NS
     await loaded(window)
     assert [row.at_ns for row in rows.selected_rows()] == [event.at_ns]
+
+
+async def test_cards_have_the_reports_that_arrived_together(window: MainWindow, minute: FakeCluster) -> None:
+    """A click snaps to a sample, and so lands before the tick that would bring the other nodes' figures."""
+    at_ns = minute.monitor.now_ns()
+    go_on(minute, 2)
+    window.panels.charts.pin_at(at_ns)
+    await arrived(window)
+    values = [{value.label: value.text for value in card.card.values} for card in window.panels.nodes.cards.values()]
+    assert [(shown["Commit"], shown["Lag"]) for shown in values] == [("760", "0")] * 3
+
+
+async def test_new_leader_has_no_latency_from_its_time_as_follower(window: MainWindow, minute: FakeCluster) -> None:
+    go_on(minute, 1, leader="node2", term=5)
+    at_ns = minute.monitor.now_ns()
+    go_on(minute, 10, leader="node2", term=5)
+    await loaded(window)
+    window.panels.charts.pin_at(at_ns)
+    await arrived(window)
+    assert window.view.health.leader == "node2"
+    assert {row[0]: row[1] for row in legend(window.panels.charts)}["node2"] == "leader"
+
+
+async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainWindow, minute: FakeCluster) -> None:
+    await lose_leader(window, minute)
+    closed_ns = minute.monitor.now_ns()
+    for node in NODES:
+        minute.phase(node, Phase.CLOSED, Cause.ASKED)
+    minute.wait(40)
+    await loaded(window)
+    (row,) = (row for row in window.panels.timeline.page.periods if row.fault and row.fault.node == "node1")
+    assert (row.is_lasting, row.rest) == (False, "Its end was not recorded.")
+    assert row.until_ns <= closed_ns + 10 * NS
+    await minute.monitor.flush_recording()
+    rows, model = window.panels.timeline.rows, window.panels.timeline.model
+    click_row(rows, model.index([line.row.key for line in model.lines].index(row.key)))
+    await until(lambda: window.view.incident)
+    await arrived(window)
+    assert row.covers(window.view.now_ns)
+    assert window.panels.side.is_open("why")

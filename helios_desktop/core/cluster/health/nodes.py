@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.state import NodeState, RoleSpan, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan, observers_by_node
 from helios_desktop.core.model.health import LOST, MemberHealth
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.report import MemberReport
@@ -58,6 +58,11 @@ def collect_nodes(
             found = replace(found, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
         nodes[node] = known if known is not None and known == found else found
     return state.nodes if nodes == state.nodes else nodes
+
+
+def with_latest_figures(state: ClusterState) -> ClusterState:
+    """Return the state with the figures of all its reports. The fold leaves some of them for the next tick."""
+    return replace(state, nodes=collect_nodes(Evidence(state), state.health.leader, state.health.members))
 
 
 def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
