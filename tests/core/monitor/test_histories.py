@@ -42,8 +42,6 @@ from tests.support.guide_server import EXAMPLES, message_text
 from tests.support.helios_days import NODES, record_days, zero_page
 from tests.support.timelines import followed, rows_of
 
-pytestmark = pytest.mark.slow
-
 NOW_S = 1_800_000_000
 DAY_S = 86_400
 

@@ -9,8 +9,6 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
 from tests.support.fakes import NS, START_S, FakeCluster
 
-pytestmark = pytest.mark.slow
-
 
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
     create_recording(tmp_path / "a.helios").close()

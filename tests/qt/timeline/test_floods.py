@@ -69,3 +69,16 @@ def test_flood_is_counted_without_reading_it(timeline: Timeline) -> None:
         (-590, "node1 reported an error 590 times:"),
     ]
     assert read.call_count == 10
+
+
+def test_page_of_a_growing_flood_follows_or_counts_what_is_new(
+    timeline: Timeline, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(loader, "STEP", 4)
+    query = Query(frozenset({RowKind.ERRORS}))
+    earlier = Query(query.kinds, EventFilter(until_ns=timeline.newest(query, 3)[-1].at_ns))
+    shown = Pager(timeline, earlier, UTC, Page()).newest()
+    pager = Pager(timeline, query, UTC, shown)
+    assert (pager.held().rows, pager.held().unseen) == (shown.rows, 3)
+    assert "297 times" in shown.groups[0].row.subject
+    assert [group.row for group in pager.followed().groups] == [group.row for group in pager.newest().groups]

@@ -67,7 +67,6 @@ async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
     return made
 
 
-@pytest.mark.slow
 async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWindow, past: SimulatedFake) -> None:
     panels, description = window.panels, window.view.description
     assert description is not None
@@ -98,7 +97,6 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
     assert (panels.charts.shown.keys, panels.charts.range.selected) == (["lag"], None)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window: MainWindow) -> None:
     incident, at_ns = window.view.incident, window.view.navigator.selected_ns
@@ -108,7 +106,6 @@ async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window
     assert (window.view.incident, window.panels.side.is_open("why")) == (incident, True)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_search_leads_to_the_incident(window: MainWindow) -> None:
     incident = window.view.incident
@@ -122,7 +119,6 @@ async def test_search_leads_to_the_incident(window: MainWindow) -> None:
     await until(lambda: window.view.incident == incident)
 
 
-@pytest.mark.slow
 async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -145,7 +141,6 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert (view.is_present, view.description) == (True, None)
 
 
-@pytest.mark.slow
 async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: MainWindow, tmp_path: Path) -> None:
     path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
     made, incident = await cut_off(path)
@@ -163,7 +158,6 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
 
 
-@pytest.mark.slow
 async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     window: MainWindow, tmp_path: Path, live: FakeCluster
 ) -> None:
@@ -183,7 +177,6 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert (window.view.source, window.view.description) == (replay, None)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: FakeCluster) -> None:
     before = window.view.live
@@ -193,7 +186,6 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     await before.close_recording()
 
 
-@pytest.mark.slow
 async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWindow, past: SimulatedFake) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
@@ -203,7 +195,6 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
     assert (timeline.header.newer.isVisible(), window.view.is_present) == (True, False)
 
 
-@pytest.mark.slow
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)

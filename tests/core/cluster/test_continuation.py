@@ -1,0 +1,61 @@
+"""What has changed between two runs becomes an event, but only once the nodes had time to report."""
+
+import pytest
+
+from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
+from helios_desktop.core.model.event_types import OTHER_CLUSTER
+from tests.support.fold_driver import THREE, FoldDriver
+
+OTHERS = ("stage1", "stage2", "stage3")
+
+
+def report(driver: FoldDriver, gateways: str, members: tuple[str, ...] = THREE, term: int = 5) -> list[str]:
+    """Let gateways report and a second pass. Return the types of all events so far that doubt or change the members."""
+    for gateway in gateways:
+        node = members["abc".index(gateway)]
+        role = {"node_id": node, "state": "Leader" if gateway == "a" else "Follower", "leader": members[0]}
+        peers = [other for other in members if other != node]
+        driver.frame(gateway, "status", role | {"term": term, "commit_index": 9, "last_applied": 9, "peers": peers})
+    driver.wait(1)
+    return [event.type for event in driver.events if event.type in {*OTHER_CLUSTER, "peer_change"}]
+
+
+@pytest.fixture
+def driver() -> FoldDriver:
+    """A run after one in which node1 led in term 5."""
+    last, driver = FoldDriver(*"abc"), FoldDriver(*"abc")
+    report(last, "abc")
+    seen = last_seen_in(last.state)
+    assert seen is not None
+    driver.wait(10)
+    driver.see(first_tick(driver.state.now_ns, seen))
+    return driver
+
+
+@pytest.mark.parametrize("term", [5, 6])
+def test_same_cluster_leaves_nothing_to_compare(driver: FoldDriver, term: int) -> None:
+    assert (report(driver, "abc", term=term), driver.state.last_seen) == ([], None)
+
+
+def test_other_members_are_noted_as_soon_as_all_have_responded(driver: FoldDriver) -> None:
+    assert report(driver, "ab", OTHERS) == []
+    assert report(driver, "c", OTHERS) == ["unknown_members"]
+
+
+@pytest.mark.parametrize(
+    ("gateway", "members", "term", "expected"),
+    [("a", OTHERS, 5, "unknown_members"), ("a", THREE, 2, "cluster_reset"), ("b", (*THREE, "node4"), 5, "peer_change")],
+)
+def test_one_node_is_believed_after_a_period(
+    driver: FoldDriver, gateway: str, members: tuple[str, ...], term: int, expected: str
+) -> None:
+    assert [report(driver, gateway, members, term) for _second in range(7)] == [[]] * 4 + [[expected]] * 3
+
+
+def test_leader_is_believed_about_the_members_at_once(driver: FoldDriver) -> None:
+    assert report(driver, "a", (*THREE, "node4")) == ["peer_change"]
+
+
+def test_node_that_is_behind_is_no_reset(driver: FoldDriver) -> None:
+    report(driver, "c", term=2)
+    assert not any(report(driver, "ab") for _second in range(7))
