@@ -1,4 +1,4 @@
-"""At any past time, headline, cards, lanes and rows agree: on real recordings, and on random faults."""
+"""At any past time, headline, cards, lanes and rows agree: on real recordings, random faults and the demo."""
 
 import re
 from collections.abc import Sequence
@@ -12,10 +12,13 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.hindsight import hindsight
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
 from helios_desktop.qt.wording.card_text import cards_of
+from helios_gateway.demo.past import SimulatedPast
+from helios_gateway.simulation.engine.simulation import Simulation
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.truth.sequence import SequenceRun, random_setup
 
@@ -77,3 +80,10 @@ def test_everything_agrees_on_a_real_recording(path: Path) -> None:
 @pytest.mark.parametrize("seed", range(4))
 def test_everything_agrees_on_random_faults(seed: int) -> None:
     count_corrections(SequenceRun(seed, random_setup(seed)).record().observations)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_everything_agrees_on_the_demo_although_its_spike_was_found_late(seed: int) -> None:
+    simulation = Simulation(seed=seed, nodes=3, is_calm=True)
+    past = SimulatedPast(simulation, now_ns=lambda: 1_800_000_000 * NS, speed=1, on_present=lambda: None)
+    assert count_corrections(list(past.observations)) > 0
