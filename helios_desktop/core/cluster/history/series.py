@@ -208,14 +208,15 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
         The times in seconds since the Unix epoch, the values, and all `breaks_s` regardless of `limit`.
 
     Raises:
-        ValueError: There is no sample, or a value or the order of the times is invalid.
+        ValueError: There is no sample, or a value or a time is invalid.
     """
     times = np.frombuffer(b"".join([tail.times for tail in tails]), _STORED_DTYPE)[-limit:]
     values = np.frombuffer(b"".join([tail.values for tail in tails]), _STORED_DTYPE)[-limit:]
-    is_in_order = bool(np.isfinite(times).all() and (np.diff(times) >= 0).all())
-    if not 0 < len(times) == len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
-        raise ValueError("samples are invalid or not in order")
-    return times, values, [break_s for tail in tails for break_s in tail.breaks_s]
+    if not (0 < len(times) == len(values) and np.isfinite(times).all() and (np.abs(values) < _MAX_VALUE).all()):
+        raise ValueError("samples are invalid")
+    # The tail at a cut was folded without the samples before it, so it can have one that `append` would have ignored.
+    in_order = times == np.maximum.accumulate(times)
+    return times[in_order], values[in_order], [break_s for tail in tails for break_s in tail.breaks_s]
 
 
 class Series:
@@ -843,7 +844,7 @@ def restore_series(samples: Iterable[bytes]) -> SeriesStore:
         samples: The `new_samples` of each checkpoint, oldest first.
 
     Raises:
-        SamplesError: The bytes cannot be decoded, or the samples are invalid or out of order.
+        SamplesError: The bytes cannot be decoded, or the samples are invalid.
     """
     tails: dict[SeriesKey, list[SeriesTail]] = {}
     try:
