@@ -34,7 +34,6 @@ from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.threads import is_cancelled
-from helios_desktop.core.system.version import program_version
 from tests.support.journals import NS, START_NS, frame, scenario, write_journal
 from tests.support.scripted_monitor import OutputStream
 
@@ -150,7 +149,7 @@ async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStre
         {
             "started_at": "2024-01-15T10:30:00.123456789Z",
             "ended_at": "2024-01-15T10:31:00.623456789Z",
-            "program": program_version(),
+            "program": "1.2.3",
         }
     ]
     out = OutputStream()

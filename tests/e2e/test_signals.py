@@ -22,7 +22,7 @@ def work(*_functions):
     threading.Event().wait()
 
 async def in_job(*_arguments, **_streams):
-    await run_job(work, "reading", failures=(), err=sys.stderr)
+    await run_job(work, "reading", err=sys.stderr)
 
 async def in_thread(*_arguments, **_streams):
     await asyncio.to_thread(work)

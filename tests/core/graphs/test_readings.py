@@ -134,7 +134,7 @@ def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
     first, second = ("node1", 2, 2, 9, False), ("node2", None, None, 7, False)
     for leader, expected in (
         ("node0", [("node0", None, None, None, True), first, second]),
-        ("node1", [first, second]),
+        ("node1", [("node1", None, 2, 9, True), second]),
         ("node2", [first, (*second[:-1], True)]),
     ):
         assert [(row.line.name, *row[1:]) for row in graph.legend_rows(leader)] == expected
