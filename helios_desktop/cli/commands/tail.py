@@ -23,7 +23,7 @@ from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.event_source import EVERYTHING
-from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.files import CancelledError, RecordingError, opened
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -185,7 +185,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
                 for line in block:
                     output.write(line)
                 output.flush()
-        except (RecordingError, CommandError) as error:
+        except (RecordingError, CommandError, CancelledError) as error:
             output.flush()
             if not stopped:  # otherwise the error is only that reading was interrupted
                 raise error if isinstance(error, CommandError) else CommandError(ExitCode.FAILURE, str(error)) from None

@@ -60,7 +60,7 @@ class RecordedRange:
             job: Receives the progress, and can cancel the reading.
 
         Raises:
-            ExportCancelled: The job was cancelled.
+            ExportCancelled: The job was cancelled. If that interrupts SQLite, it is `CancelledError`.
         """
         blocks = [numbered for run in recorded_runs(self.reader, *self.span) for numbered in enumerate(run.blocks)]
         for done, (place_in_run, block) in enumerate(blocks, 1):

@@ -68,6 +68,11 @@ class CancelledError(Exception):
     """The user cancelled. The unfinished file was deleted."""
 
 
+def _stop_if_cancelled() -> None:
+    if is_cancelled.get()():
+        raise CancelledError
+
+
 def open_reader(path: Path) -> JournalReader:
     """Open a recording or a journal. Raises `RecordingError`. Some damage shows only when the rows are read."""
     try:
@@ -105,7 +110,8 @@ def recovery_advice(path: Path) -> str:
 
 
 def unreadable(path: Path, error: Failure) -> RecordingError:
-    """Return the error for a file that could not be read."""
+    """Return the error for a file that could not be read. Raises `CancelledError` if that has interrupted SQLite."""
+    _stop_if_cancelled()
     if is_damage(error):
         return RecordingError(f"{path} is damaged ({damage_reason(error)}). {recovery_advice(path)}")
     if isinstance(error, AlteredSchemaError):
@@ -205,8 +211,7 @@ class Progress:
 
     def advance(self, count: int) -> None:
         """Report that `count` more steps are done. Raises `CancelledError` if the work was cancelled."""
-        if is_cancelled.get()():
-            raise CancelledError
+        _stop_if_cancelled()
         self.done += count
         self._progress(min(1.0, self.done / self._total))
 
@@ -258,6 +263,7 @@ def new_recording(target: Path) -> Iterator[NewFile]:
         _sync(unfinished)
         _replace(unfinished, target)
     except FAILURES as error:
+        _stop_if_cancelled()
         raise unwritable(target, error) from error
     finally:
         remove(unfinished)

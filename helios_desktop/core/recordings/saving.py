@@ -1,7 +1,6 @@
 """Saves, trims, joins and rebuilds recordings. Each call can take a long time, so run it in a thread.
 
-A new recording gets its name only when it is complete. After an error, nothing is left of it. Cancelling also
-interrupts SQLite, so a cancelled call can raise `RecordingError` instead of `CancelledError`.
+A new recording gets its name only when it is complete. After an error, nothing is left of it.
 
 `rebuild` derives the events again, for `--reanalyze` and for a damaged recording.
 """

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from helios_desktop.core.journal import files
@@ -133,6 +133,7 @@ def has_saved(journal: Path, target: Path, within: Within) -> bool:
 
 @pytest.mark.slow
 @given(cut_ns=instants, is_second_first=st.booleans())
+@example(cut_ns=1_800_000_008_040_000_000, is_second_first=False)  # a lag after the cut has an earlier time
 @examples(4)
 def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_second_first: bool) -> None:
     with tempfile.TemporaryDirectory() as made:
@@ -253,8 +254,7 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -
     target = tmp_path / "all.helios"
     target.write_text("what was there")
     begun: list[float] = []
-    # If the reader notices the cancellation first, it fails to read.
-    with cancelled_if(lambda: bool(begun)), pytest.raises((CancelledError, RecordingError)):
+    with cancelled_if(lambda: bool(begun)), pytest.raises(CancelledError):
         save(journal, target, CREATED_NS, progress=begun.append)
     assert begun
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
