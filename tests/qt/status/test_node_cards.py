@@ -1,5 +1,7 @@
 """Node cards: each keeps its place, and stale values are marked."""
 
+import re
+
 import pytest
 from PySide6.QtWidgets import QApplication, QLabel
 from pytestqt.qtbot import QtBot
@@ -181,3 +183,15 @@ def test_cause_is_shown_once_and_as_fully_as_it_fits(
     card.show()
     card.show_card(Card("a", "dot", "Follower", "3 s ago", (CardValue("Term", "4"),), cause), DARK.text, labels, room)
     assert texts_on(card) == ["a", "Follower", *expected]
+
+
+@pytest.mark.parametrize(
+    ("room", "expected"), [(400, "Not responding, was leader"), (200, "Not responding"), (130, "Not.*…")]
+)
+def test_state_gives_way_to_the_name(qtbot: QtBot, view: ViewContext, room: int, expected: str) -> None:
+    card = NodeCard(view)
+    qtbot.addWidget(card)
+    card.resize(room + 2 * PAD, 80)
+    card.show()
+    card.show_card(Card("node1", "cross", "Not responding, was leader"), DARK.text, None, room)
+    assert re.fullmatch(f"node1 {expected}", " ".join(texts_on(card)))
