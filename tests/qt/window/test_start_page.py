@@ -147,7 +147,9 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
 
 async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / "http-a-1.journal"
-    await record_days(path, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    unlisted = path.with_suffix(".new")  # the page may still be reading the folder
+    await record_days(unlisted, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    unlisted.rename(path)
     window.hide()
     window.show()
     await until(lambda: window.start_page.recordings and window.start_page.recordings[0].isVisible())
@@ -159,8 +161,10 @@ async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWind
 
 async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
-    await record_days(path, 1_800_000_000, 10, lambda _second: "calm", "a:1")
-    zero_page(path, "chunk")
+    unlisted = path.with_suffix(".new")
+    await record_days(unlisted, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    zero_page(unlisted, "chunk")
+    unlisted.rename(path)
     save(window, host, PROD)
     window.hide()
     window.show()
