@@ -59,3 +59,12 @@ def test_leader_is_believed_about_the_members_at_once(driver: FoldDriver) -> Non
 def test_node_that_is_behind_is_no_reset(driver: FoldDriver) -> None:
     report(driver, "c", term=2)
     assert not any(report(driver, "ab") for _second in range(7))
+
+
+def test_simulation_is_not_compared_with_a_real_cluster(driver: FoldDriver) -> None:
+    status = {"node_id": "demo1", "state": "Leader", "leader": "demo1", "term": 1, "peers": []}
+    for _second in range(7):
+        driver.frame("a", "status", status, simulated=True)
+        driver.wait(1)
+    assert driver.state.is_simulated
+    assert not {"unknown_members", "cluster_reset"} & {event.type for event in driver.events}

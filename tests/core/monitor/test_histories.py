@@ -1,5 +1,6 @@
 """Which history a cluster continues, what a new run says about the time in between, and retention."""
 
+import asyncio
 import random
 import re
 import shutil
@@ -32,15 +33,16 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.histories import apply_retention, choose_history, list_histories, parse_key
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import describe_run
+from helios_desktop.core.monitor.recorded import describe_run, watch
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
 from helios_desktop.core.timeline.timeline import read_timeline
 from tests.support.command_line import run
-from tests.support.guide_server import EXAMPLES, message_text
+from tests.support.guide_server import EXAMPLES, guide_server, message_text
 from tests.support.helios_days import NODES, record_days, zero_page
 from tests.support.timelines import followed, rows_of
+from tests.support.waiting import until
 
 NOW_S = 1_800_000_000
 DAY_S = 86_400
@@ -229,3 +231,20 @@ async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str,
         rows = rows_of(read_timeline(reader))
     assert [row.type for row in rows] == ["start", "error"]
     assert [is_set_aside(history.path) for history in list_histories(tmp_path)].count(True) == 1
+
+
+async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_path: Path) -> None:
+    monitors: list[Monitor] = []
+    async with guide_server() as server, asyncio.TaskGroup() as tasks:
+        server.has_login = False
+        config = ClusterConfig("prod", parse_addresses(server.url), Credentials())
+        watching = tasks.create_task(
+            watch(config, tmp_path, lambda: time.time_ns() + 9 * DAY_S * NS, monitors.append, pytest.fail)
+        )
+        await until(lambda: monitors and monitors[0].state.members)
+        assert monitors[0].add_gateways(
+            ClusterConfig("prod", parse_addresses(f"{server.url},localhost:1"), Credentials())
+        )
+        await until(lambda: parse_key(["localhost:1"]).places < list_histories(tmp_path)[0].key.places)
+        await until(lambda: list_histories(tmp_path)[0].about.get("clock_differs"))
+        watching.cancel()

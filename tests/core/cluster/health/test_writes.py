@@ -7,7 +7,7 @@ import pytest
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import report, watched
-from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver
+from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer
 from tests.support.polled_cluster import PolledCluster
 
 
@@ -137,3 +137,15 @@ def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
             driver.real_status(node, term=1 + (second >= 70), commit=100 + min(second, 60) + max(0, second - 85))
         driver.wait(5)
     assert [outage.is_serious for outage in driver.state.outages] == [False]
+
+
+def test_leader_that_commits_without_a_majority_is_named_and_its_writes_count() -> None:
+    driver = FoldDriver("node1")
+    lost_s = driver.now_ns // NS + 10
+    for second in range(40):
+        contact = {"last_contact_unix": min(driver.now_ns // NS, lost_s)}
+        driver.status("node1", "Leader", commit=100 + 10 * second)
+        driver.frame("node1", "latency", latency(peer("node2") | contact, peer("node3") | contact))
+        driver.wait(1)
+    assert "minority_commits" in {finding.cause for finding in driver.state.health.findings}
+    assert driver.state.health.writes is Writes.WORKING
