@@ -9,7 +9,9 @@ from PySide6.QtTest import QTest
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.recordings.example import write_example
+from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
+from helios_desktop.qt.window import start_page
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.user import choose_action, click, press
@@ -17,7 +19,7 @@ from tests.qt.window.steps import manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.helios_days import record_days, zero_page
 from tests.support.recordings import journal
-from tests.support.waiting import until
+from tests.support.waiting import until, wait_until
 
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
 STAGE = SavedCluster(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
@@ -98,7 +100,6 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
     assert window.start_page.back.isHidden()
 
 
-@pytest.mark.slow
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
     path.parent.mkdir(parents=True)
@@ -171,3 +172,22 @@ async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host
     page = window.start_page
     await until(lambda: page.recordings and "History cannot be read" in page.saved_clusters[0].accessibleName())
     assert "This history is damaged" in page.recordings[0].accessibleName()
+
+
+@pytest.mark.parametrize("reader", ["list_histories", "read_histories"])
+async def test_reading_stops_when_a_cluster_is_shown(
+    hidden_window: MainWindow, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, reader: str
+) -> None:
+    reading: list[Path] = []
+
+    def read_endlessly(folder: Path) -> list[object]:
+        reading.append(folder)
+        wait_until(is_cancelled.get())
+        reading.remove(folder)
+        return []
+
+    monkeypatch.setattr(start_page, reader, read_endlessly)
+    hidden_window.show()
+    await until(lambda: reading)
+    show(hidden_window.view, live.monitor)
+    await until(lambda: not reading)
