@@ -104,6 +104,8 @@ async def test_wrong_message_raises_and_is_not_sent(
         ({"tls": True}, "must be an ssl.SSLContext"),
         ({"admins": {}}, "at least one user"),
         ({"admins": {"ada": None}}, "the password of ada must be"),
+        ({"admins": {"ada": "short"}}, "8 to 1024 bytes"),
+        ({"admins": {"ada\n": PASSWORD}}, "name"),
         ({"viewers": {"ada": PASSWORD}}, "in common"),
         ({"host": "0.0.0.0"}, "unencrypted"),
         ({"host": "0.0.0.0", "tls": ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)}, "allowed_hosts"),
@@ -126,6 +128,21 @@ async def test_failing_status_function_is_an_error_for_clients_and_one_entry_in_
         async with client(gateway.url) as connected:
             assert (await connected.receive_json())["type"] == "status"
     assert [record.name for record in caplog.records if record.exc_info] == ["helios_gateway.api"]
+
+
+async def test_status_of_none_is_logged_again_once_the_function_has_worked(caplog: pytest.LogCaptureFixture) -> None:
+    statuses: list[object] = [None]
+    with node_gateway(lambda: statuses[-1]) as gateway:
+        for status in (None, EXAMPLES["status"], None):
+            statuses.append(status)
+            async with client(gateway.url) as connected:
+                assert (await connected.receive_json())["type"] == ("status" if status else "error")
+    assert caplog.text.count("the status function failed") == 2
+
+
+def test_node_does_not_have_to_know_its_total_uptime() -> None:
+    with node_gateway(uptime=lambda: EXAMPLES["uptime"] | {"total_uptime": None}) as gateway:
+        assert gateway.url
 
 
 async def test_threads_publish_in_order_while_the_gateway_is_busy() -> None:
@@ -170,7 +187,7 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
     server, trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     authority.issue_cert("127.0.0.1").configure_cert(server)
     authority.configure_trust(trusting)
-    with node_gateway(tls=server, viewers={"bob": PASSWORD}) as gateway:
+    with node_gateway(tls=server, admins={}, viewers={"bob": PASSWORD}) as gateway:
         async with client(gateway.url, user="bob", tls=trusting) as connected:
             assert (await connected.receive_json())["type"] == "status"
         with pytest.raises(aiohttp.ClientResponseError, match="401"):

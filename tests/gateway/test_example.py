@@ -1,23 +1,30 @@
-"""The parts of the example behind `make cluster`. `test_real_cluster.py` watches the whole of it in the window."""
+"""The example behind `make cluster`, with one node. `test_real_cluster.py` watches three in the window."""
 
+import asyncio
 import os
 import re
 import signal
+import socket
+import time
 from collections.abc import Iterator
 from importlib import import_module
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
+import aiohttp
 import pytest
 
 from helios_desktop.core.system.portable import IS_WINDOWS
+from tests.support.example_cluster import EXAMPLE, running_example
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.skipif(IS_WINDOWS, reason="the example uses POSIX signals")
 
 
 @pytest.fixture
 def example(monkeypatch: pytest.MonkeyPatch) -> Any:
-    monkeypatch.syspath_prepend(Path(__file__).parents[2] / "server/examples")
+    monkeypatch.syspath_prepend(EXAMPLE.parent)
     return import_module("pysyncobj_cluster")
 
 
@@ -43,7 +50,9 @@ def test_node_publishes_its_candidacy_and_restores_its_snapshot(node: Any, tmp_p
     assert published["state_change"] == {"old_state": "Follower", "new_state": "Candidate", "term": 1}
     path, raft_data = tmp_path / "snapshot", ((b"", 40, 3),)
     node.counter.set(7, _doApply=True)
+    started_s = time.monotonic()
     node.write_snapshot(path, raft_data)
+    assert 0 <= published["snapshot"]["duration_ms"] <= (time.monotonic() - started_s) * 1000
     assert published["snapshot"].items() >= {"index": 40, "term": 3, "size_bytes": path.stat().st_size}.items()
     node.counter.set(0, _doApply=True)
     assert (node.read_snapshot(path), node.counter.get()) == (raft_data, 7)
@@ -56,9 +65,11 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
         supervisor.check()
         return re.findall(r"node1 (is process|has ended)", capsys.readouterr().out)
 
+    on_ctrl_c = signal.getsignal(signal.SIGINT)
     supervisor, (address,) = example.Supervisor(cluster), cluster.names
     try:
         assert [check(), check()] == [["is process"], []]
+        assert signal.getsignal(signal.SIGINT) is on_ctrl_c
         supervisor.request_start()
         assert check() == []
         os.kill(supervisor.running[address].pid, signal.SIGKILL)
@@ -69,3 +80,58 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
     finally:
         supervisor.kill_all()
     assert supervisor.running[address].exitcode == -signal.SIGKILL
+
+
+def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    now_s, network, delivered = 100.0, list[Any](), list[str]()
+    monkeypatch.setattr(example, "time", SimpleNamespace(monotonic=lambda: now_s))
+    monkeypatch.setattr(example.TimedTransport, "totals", {})
+    monkeypatch.setattr(example.TCPTransport, "send", lambda _self, _node, message: network.append(message))
+    leader, follower = (example.TimedTransport(node.raft, None, []) for _ in range(2))
+    leader.setOnMessageReceivedCallback(lambda _node, message: delivered.append(message["type"]))
+
+    def carry(sender: Any, message_type: str, receiver: Any) -> None:
+        sender.send(None, {"type": message_type})
+        receiver._onMessageReceived(None, network.pop())
+
+    carry(follower, "next_node_idx", leader)  # without a time, like the answers of the client
+    assert node.latency() is None
+    for took_s in (0.25, 0.75, 0.5):
+        carry(leader, "append_entries", follower)
+        now_s += took_s
+        carry(follower, "next_node_idx", leader)
+    totals = {"count": 3, "avg_value_ms": 500, "min_value_ms": 250, "max_value_ms": 750}
+    assert (node.latency(), delivered) == ({"aggregated": {"append_entries": totals}}, ["next_node_idx"] * 4)
+
+
+async def test_printed_commands_work_and_a_closed_terminal_leaves_nothing_behind(tmp_path: Path) -> None:
+    async with running_example(tmp_path, "--nodes", "1") as running:
+        async with aiohttp.ClientSession(f"http://{running.addresses}") as http:
+            login = await http.post("/api/auth/login", json={"username": "admin", "password": "admin123"})
+            async with http.ws_connect(f"/ws/cluster?token={(await login.json())['token']}") as connected:
+                assert (await connected.receive_json())["data"]["state"] == "Leader"
+                while not (await connected.receive_json())["data"].get("writes_total", {}).get("value"):
+                    pass
+        killed = running.pids
+        await running.kill("node1")
+        await until(lambda: not running.can_write())
+        running.start_again()
+        await until(lambda: running.pids != killed)
+        os.kill(running.pids["node1"], signal.SIGSTOP)
+        running.process.send_signal(signal.SIGHUP)
+        assert await running.process.wait() == 0
+        with pytest.raises(ProcessLookupError):
+            os.kill(running.pids["node1"], 0)
+    assert ("Traceback" in running.output, await asyncio.to_thread(os.listdir, tmp_path)) == (False, [])
+
+
+async def test_port_in_use_ends_the_cluster_with_advice(tmp_path: Path) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        async with running_example(tmp_path, "--nodes", "1", "--port", str(taken.getsockname()[1])) as running:
+            assert await running.process.wait() == 1
+    assert re.search(r"node1 cannot open the port of its gateway: .* Choose other ports", running.output)
+
+
+async def test_port_that_leaves_no_room_for_the_other_nodes_is_refused(tmp_path: Path) -> None:
+    async with running_example(tmp_path, "--port", "65534") as running:
+        assert "--port must be between 1 and 65533" in running.output

@@ -54,6 +54,7 @@ def test_clients_cannot_forge_log_lines(form: logging.Formatter) -> None:
 
 
 def test_reconfigured_log_has_one_handler_of_ours() -> None:
+    logs.reset()  # a service that an earlier test has reloaded leaves its handler
     root = logging.getLogger()
     before, level = root.handlers[:], root.level
     try:

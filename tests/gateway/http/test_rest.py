@@ -169,6 +169,11 @@ async def test_invalid_fault_names_its_field(served: Served, body: Any, field: s
     assert not answer["ok"]
 
 
+async def test_only_post_causes_a_fault(served: Served) -> None:
+    body = {"fault": "stop", "node": "node2"}
+    assert (await ask(served, "GET", "/api/demo/faults", json=body, headers=served.headers))[0] == 405
+
+
 async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served) -> None:
     async def uptime_ms() -> int:
         text = (await ask(served, "GET", "/admin/cluster/uptime", headers=served.headers))[1]

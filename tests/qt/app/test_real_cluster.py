@@ -1,16 +1,12 @@
 """The real window on the cluster of `make cluster`, compared with what the client that writes has seen."""
 
-import asyncio
 import csv
 import json
 import os
 import re
 import signal
-import socket
-import sys
 import time
 from collections.abc import AsyncIterator
-from contextlib import ExitStack, suppress
 from datetime import datetime
 from pathlib import Path
 
@@ -23,86 +19,26 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.qt.app.window_host import WindowHost
 from tests.qt.app.programs import export, plain, timeline
+from tests.support.example_cluster import Example, running_example
 from tests.support.waiting import until
 
-EXAMPLE = Path(__file__).parents[3] / "server/examples/pysyncobj_cluster.py"
 STATUS_S = 5
 
 pytestmark = [pytest.mark.real_server, pytest.mark.skipif(IS_WINDOWS, reason="the example uses POSIX signals")]
 
 
-class Example:
-    """The process of the example, and what it has printed."""
-
-    def __init__(self, process: asyncio.subprocess.Process) -> None:
-        self.process, self.output, self.recoveries_s = process, "", list[float]()
-
-    async def read(self) -> None:
-        """Collect the output until it ends, and the times at which writes began to work."""
-        assert self.process.stdout is not None
-        async for line in self.process.stdout:
-            self.output += line.decode()
-            if b"writes work" in line:
-                self.recoveries_s.append(time.time())
-
-    @property
-    def pids(self) -> dict[str, int]:
-        """The latest process of each node."""
-        return {node: int(pid) for node, pid in re.findall(r"(node\d) is process (\d+)", self.output)}
-
-    def can_write(self) -> bool:
-        """Return whether the client's last write worked."""
-        return self.output.rfind("writes work") > self.output.rfind("writes fail")
-
-    async def kill(self, *nodes: str) -> None:
-        """Kill the nodes, and wait until the example has noticed it."""
-        ended = self.output.count("has ended") + len(nodes)
-        for node in nodes:
-            os.kill(self.pids[node], signal.SIGKILL)
-        await until(lambda: self.output.count("has ended") == ended)
-
-    def start_again(self) -> None:
-        """Do what the example says."""
-        os.kill(int(re.findall(r"kill -USR1 (\d+)", self.output)[-1]), signal.SIGUSR1)
-
-
-def three_free_ports() -> int:
-    """Return the first. They are below those that the system hands out, so they stay free while a node is down."""
-    for first in range(21_000 + os.getpid() % 3_000 * 3, 32_000, 3):
-        with suppress(OSError), ExitStack() as stack:
-            for port in range(first, first + 3):
-                stack.enter_context(socket.create_server(("127.0.0.1", port)))
-            return first
-    pytest.fail("no three ports in a row are free")
-
-
 @pytest.fixture
 async def example(tmp_path: Path) -> AsyncIterator[Example]:
     (tmp_path / "data").mkdir()
-    process = await asyncio.create_subprocess_exec(
-        *(sys.executable, EXAMPLE, "--port", str(three_free_ports())),
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.STDOUT,
-        env=os.environ | {"TMPDIR": str(tmp_path / "data")},
-        start_new_session=True,
-    )
-    started = Example(process)
-    reading = asyncio.create_task(started.read())
-    try:
-        await until(lambda: started.can_write() or reading.done())
+    async with running_example(tmp_path / "data") as started:
         assert started.can_write(), started.output
         yield started
-    finally:
-        with suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        await reading
-        await process.wait()
 
 
 async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_majority_die(
     host: WindowHost, example: Example, tmp_path: Path
 ) -> None:
-    window, addresses = host.window, re.findall(r"helios-desktop (\S+) --user admin", example.output)[0]
+    window, addresses = host.window, example.addresses
     await host.connect(ClusterConfig("real", parse_addresses(addresses), Credentials("admin", "admin123")))
 
     async def until_shown(*texts: str) -> None:
