@@ -1,6 +1,8 @@
 """Selected times and files in the window, while monitoring continues."""
 
+import os
 import sqlite3
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -12,6 +14,7 @@ from PySide6.QtWidgets import QAbstractButton, QFileDialog, QLineEdit
 
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.navigator import UNREADABLE, Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.graphs.driver import drawn
@@ -147,6 +150,32 @@ async def test_switching_clusters_leaves_the_selected_time(past: MainWindow) -> 
     assert past.windowTitle() == "other · Helios"
 
 
+async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: MainWindow, fake: FakeCluster) -> None:
+    press(past, "Ctrl+Shift+A")
+    assert past.view.is_covered
+    press(past, "Ctrl+Shift+A")
+    assert (past.view.is_covered, past.view.now_ns) == (False, fake.now_ns - 30 * NS)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster, tmp_path: Path) -> None:
+    """On Windows, an open file can be neither moved nor deleted."""
+
+    def is_open() -> bool:
+        return str(path) in map(os.path.realpath, Path("/proc/self/fd").iterdir())
+
+    incident, navigator = write_example(path := tmp_path / "example.helios"), Navigator()
+    navigator.open_file(await open_replay(path, fake.monitor.config))
+    navigator.select_time(incident.worst_ns)
+    await until(is_open)
+    navigator.go_back()
+    await until(lambda: not is_open())
+    navigator.select_time(incident.worst_ns)
+    await until(is_open)
+    await navigator.shut_down()
+    assert not is_open()
+
+
 # Moving
 
 
@@ -265,6 +294,7 @@ async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     past.view.navigator.select_time(fake.now_ns - 35 * NS)
     await until(past.panels.banner.isVisible)
     assert path.name in past.panels.banner.text
+    await until(lambda: past.view.missing == UNREADABLE)
     past.view.navigator.go_live()
     assert past.view.is_present
 

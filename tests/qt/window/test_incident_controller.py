@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
+from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from tests.qt.graphs.driver import drawn, place, tip
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import choose_action, click, click_link, links, press
@@ -193,6 +193,54 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
     await past.run(20)
     await until(lambda: len(timeline.incidents()) == 2)
     assert (timeline.header.newer.isVisible(), window.view.is_present) == (True, False)
+
+
+async def test_recording_opens_at_its_outage_and_not_at_a_later_fault(window: MainWindow, tmp_path: Path) -> None:
+    made = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
+    await made.run(15)
+    for fault, seconds in ((Stop, 20), (Start, 70)):
+        await made.fault(fault("node1"))
+        await made.fault(fault("node2"))
+        await made.run(seconds)
+    await made.fault(Stop("node1" if made.leader == "node2" else "node2"))
+    await made.run(20)
+    assert made.fake.monitor.state.open_incidents
+    await written(made.fake)
+    show(window.view, made.fake.monitor)
+    window.view.navigator.open_worst_incident()
+    await arrived(window)
+    assert 15 <= window.view.now_ns // NS - START_S <= 40
+
+
+async def test_alert_about_a_fault_that_has_just_ended_leaves_the_page_for_its_worst_moment(window: MainWindow) -> None:
+    made, incident = await cut_off(None)
+    show(window.view, made.fake.monitor)
+    await made.fault(Heal())
+    await made.run(25)
+    (ended,) = made.fake.monitor.state.open_incidents
+    press(window, "Ctrl+Shift+A")
+    window.view.navigator.open_incident(incident)
+    assert (window.view.is_covered, window.view.now_ns) == (False, ended.worst_ns)
+
+
+async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(window: MainWindow) -> None:
+    made, incident = await cut_off(None)
+    show(window.view, made.fake.monitor)
+    drawn(window.panels.charts).setFocus()
+    press(window, "+, Shift+Left")
+    window.view.navigator.open_incident(incident)
+    assert window.panels.charts.range.selected is None
+    others, updates = QSignalSpy(window.view.incident_changed), QSignalSpy(window.view.description_changed)
+    await made.run(5)
+    window.pacer.refresh()
+    assert (others.count(), updates.count() > 0) == (0, True)
+
+
+async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWindow, recorded: FakeCluster) -> None:
+    _made, incident = await cut_off(None)
+    show(window.view, recorded.monitor)
+    await visit(window, incident)
+    assert (window.view.incident, window.view.now_ns) == (incident, incident.worst_ns)
 
 
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:

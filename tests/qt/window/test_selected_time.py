@@ -12,7 +12,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.state_at import members_at
 from helios_desktop.qt import navigator
-from helios_desktop.qt.navigator import LOADING, NOT_RECORDED
+from helios_desktop.qt.navigator import LOADING, NOT_RECORDED, UNREADABLE
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.graphs.driver import drawn, latency_report, legend
@@ -230,3 +230,54 @@ async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainW
     await arrived(window)
     assert row.covers(window.view.now_ns)
     assert window.panels.side.is_open("why")
+
+
+async def test_what_has_just_happened_can_be_selected_before_it_is_saved(
+    window: MainWindow, minute: FakeCluster
+) -> None:
+    for commit in (800, 900):
+        minute.wait(1)
+        for node in NODES:
+            minute.status(node, commit=commit)
+    window.view.navigator.select_time(minute.now_ns - NS)
+    await arrived(window)
+    assert seen(window)[2] == "800"
+
+
+async def test_pause_and_a_time_in_the_future_select_the_present(window: MainWindow, minute: FakeCluster) -> None:
+    minute.now_s += 1  # without a message
+    click(window.panels.header.pause)
+    assert window.view.now_ns == minute.now_ns
+    window.view.navigator.select_time(minute.now_ns + 60 * NS)
+    assert window.view.now_ns == minute.now_ns
+
+
+@pytest.mark.usefixtures("minute")
+async def test_other_cluster_has_nothing_of_the_past_of_the_first(window: MainWindow, recorded: FakeCluster) -> None:
+    click_time(window, START_S + 20)
+    await arrived(window)
+    click_time(window, START_S + 30)
+    show(window.view, recorded.monitor)
+    assert not window.view.periods
+    await loaded(window)
+    assert window.view.is_present
+    window.view.navigator.select_time(recorded.now_ns - NS)
+    await arrived(window)
+    assert window.view.health.leader == "node2"
+
+
+@pytest.mark.usefixtures("minute")
+async def test_selected_time_claims_nothing_while_the_faults_cannot_be_read(window: MainWindow) -> None:
+    click_time(window, START_S + 20)
+    await arrived(window)
+    window.view.show_periods(None)
+    assert seen(window) == (UNREADABLE, UNREADABLE, "")
+    window.view.show_periods(())
+    assert seen(window) == ("The cluster was healthy", "Leader", "720")
+
+
+async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: MainWindow, minute: FakeCluster) -> None:
+    go_on(minute, 10)
+    assert window.view.is_calm
+    minute.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
+    assert (window.view.health.headline, window.view.is_calm) == ("Healthy", False)
