@@ -9,12 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
-from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats
+from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from tests.core.timeline.periods import outage, period
-from tests.support.fold_driver import three_live
+from tests.support.fold_driver import FoldDriver, three_live
 from tests.support.timelines import followed, recorded, rows_of
 
 LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP}
@@ -93,6 +94,7 @@ def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> 
 
     assert texts(RowKind.OTHER) == ["a (3 times until 00:02:30)"]
     assert texts(RowKind.OTHER, has_older=True) == ["a (at least 3 times until 00:02:30)"]
+    assert texts(RowKind.ERRORS, has_older=True) == ["a (3 times until 00:02:30)"]
     assert texts(RowKind.OTHER, NS) == ["a", "a", "a"]
     assert texts(RowKind.ELECTIONS) == ["a", "a (and 1 other change of role until 00:01:50)"]
     assert group_repeats([], UTC, has_older=True) == []
@@ -107,8 +109,8 @@ def test_messages_that_are_not_understood_share_a_row_per_node_and_type(tmp_path
         driver.text("node1", "{" * (number + 1))
     with recorded(driver.observations, tmp_path / "a.journal") as stored:
         for timeline in (stored, followed(driver.observations)):
-            groups = group_repeats(rows_of(timeline, Query()), UTC)
-            assert sorted(group.row.subject for group in groups if group.row.is_unread) == [
+            groups = group_repeats([row for row in rows_of(timeline) if row.is_unread], UTC, has_older=True)
+            assert sorted(group.row.subject for group in groups) == [
                 "node1 sent an unreadable message 3 times:",
                 "node1 sent an unreadable snapshot 3 times:",
                 "node1 sent the unknown type “keepalive” 3 times:",
@@ -129,3 +131,26 @@ def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool
     apart, joined = {"won in term 2", "pause"}, {"won in term 2. Writes may have paused for up to 4.0 s."}
     assert texts(outage(100, 100)) == (joined if is_joined else apart)
     assert texts(period("pause", 100, 101, outage=outage(100, 101).outage)) == apart
+
+
+def test_election_names_the_longest_of_its_possible_pauses() -> None:
+    won = period("won", 100, 100, RowKind.ELECTIONS, is_new_leader=True)
+    short = period("pause", 101, 101, outage=Outage((100 * NS, 101 * NS), 101 * NS, 101 * NS))
+    (group,) = group_repeats([won, outage(100, 100), short], UTC)
+    assert plain_numbers(group.row.rest) == "Writes may have paused for up to 4.0 s."
+
+
+@pytest.mark.parametrize(("text", "count"), [("", 50), ("heads", 25)])
+def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int) -> None:
+    driver, query = FoldDriver(), Query(filter=parse_filter(text), is_bundled=True)
+    driver.live("a", "b")  # neither has named its node yet
+    for number in range(50):
+        side = "tails" if number % 2 else "heads"
+        for server, message_type in (("a", "keepalive"), ("b", "keepalive"), ("a", "snapshot"), ("a", "peer_change")):
+            driver.frame(server, message_type, {"number": number}, side=side)
+        for error in ("disk full", "disk slow"):
+            driver.frame("a", "error", {"error": error}, side=side)
+    timeline = followed(driver.observations, every=1_000)
+    groups = [group for group in group_repeats(timeline.newest(query, 20), UTC) if group.row.type != "start"]
+    assert [len(unbundled(group.rows)) for group in groups] == [count] * 6
+    assert all(f" {count} times" in plain_numbers(group.row.text) for group in groups)

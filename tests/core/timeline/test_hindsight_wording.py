@@ -3,14 +3,15 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Span
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight
+from helios_desktop.core.model.report import Capabilities
+from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight, is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from tests.core.timeline.periods import fault, outage, period
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, three_live
@@ -111,6 +112,7 @@ def test_idle_cluster_is_healthy_until_the_last_connection_is_lost() -> None:
     health = told(driver=driver).health
     assert (health.headline, health.writes_text) == (HEALTHY, "No write was seen.")
     for node in THREE:
+        assert told(period("connection_lost", *AROUND), driver=driver).health.headline != "Nothing was reported"
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
     assert told(period("connection_lost", *AROUND), driver=driver).health.headline == "Nothing was reported"
 
@@ -129,5 +131,84 @@ def test_doubts_count_only_the_time_range() -> None:
     def between(since_s: int, until_s: int) -> str:
         return plain_numbers("; ".join(doubts(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
 
+    assert plain_numbers("; ".join(doubts(rows))) == between(0, 60)
     assert between(0, 60) == "No data for 30 s; A connection was down once, for 10 s; Latency rose sharply 2 times"
     assert (between(25, 26), between(40, 50)) == ("No data for 1 s", "")
+
+
+def lost_span(cause: str, node: str, since_s: int, until_s: int) -> Span:
+    return Span(
+        cause=cause, node=node, is_lost=True, since_ns=since_s * NS, until_ns=until_s * NS, found_ns=0, last_ns=0
+    )
+
+
+def loss(cause: str, node: str) -> Row:
+    return fault(cause, node, *AROUND, spans=(lost_span(cause, node, *AROUND),))
+
+
+@pytest.mark.parametrize(
+    ("span", "is_lost"),
+    [
+        (lost_span("partitioned", "a", 20, 30), True),
+        (lost_span("partitioned", "a", 5, 10), False),
+        (lost_span("partitioned", "a", 40, 50), False),
+        (lost_span("partitioned", "b", 20, 30), False),
+        (lost_span("stopped", "a", 25, 30), False),
+    ],
+)
+def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span: Span, is_lost: bool) -> None:
+    assert is_loss(fault("partitioned", "a", 20, 30, spans=(span,))) is is_lost
+
+
+def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
+    member = told(fault("slow_replication", "node2", *AROUND), loss("stopped", "node2")).health.members["node2"]
+    assert (member.label, member.is_lost) == ("Stopped", True)
+
+
+@pytest.mark.parametrize(
+    ("cause", "text"), [("silent", "Not responding"), ("partitioned", "Partitioned"), ("frozen", "Unreachable")]
+)
+def test_cause_that_was_found_later_replaces_the_recorded_silence(cause: str, text: str) -> None:
+    health = told(loss(cause, "node3"), driver=cluster(silent=("node3",))).health
+    assert health.members["node3"].lost_text == text
+
+
+@pytest.mark.parametrize(
+    ("since_s", "text"), [(NOW + 1, "Writes may have paused."), (NOW - 1, "Writes were probably stopped.")]
+)
+def test_outage_that_still_lasts_is_in_the_past_tense(since_s: int, text: str) -> None:
+    row = outage(since_s, NOW + 9, is_proved=False, is_probable=True)
+    assert row.outage is not None
+    lasting = replace(row, outage=replace(row.outage, ended_ns=None), is_lasting=True)
+    assert told(lasting).health.writes_text == text
+
+
+def test_standing_condition_does_not_prolong_the_loss_of_its_member() -> None:
+    driver = cluster(silent=("node3",))
+    member = told(loss("duplicate_id", "node3"), driver=driver).health.members["node3"]
+    assert (member.is_lost, bool(member.label)) == (False, True)
+    assert told(fault("partitioned", "node3", *AROUND), driver=driver).health.members["node3"].is_lost
+
+
+def test_members_are_listed_as_unknown_long_after_the_last_status() -> None:
+    health = hindsight(cluster().state, (NOW + 3_600) * NS, [], ClusterState()).health
+    assert (health.headline, health.detail) == (UNKNOWN, UNSEEN)
+    assert [health.members[node].reachability for node in THREE] == [Reachability.UNKNOWN] * 3
+
+
+@pytest.mark.parametrize(
+    ("writes", "is_logged", "headline", "detail"),
+    [
+        (Writes.WORKING, False, "No fault was seen", CALM),
+        (Writes.UNKNOWN, False, UNKNOWN, f"{LED} {UNSEEN}"),
+        (Writes.UNKNOWN, True, "No fault was logged", f"{LED} {UNSEEN}"),
+    ],
+)
+def test_unknown_health_does_not_become_healthy_afterwards(
+    writes: Writes, is_logged: bool, headline: str, detail: str
+) -> None:
+    state = cluster().state
+    observers = {"node1": ObserverState("node1", capabilities=Capabilities(has_hindsight=is_logged))}
+    state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes), observers=observers)
+    health = hindsight(state, NOW * NS, [], ClusterState()).health
+    assert (health.level, health.headline, plain_numbers(health.detail)) == (Health.UNKNOWN, headline, detail)

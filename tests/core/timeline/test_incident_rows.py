@@ -85,6 +85,12 @@ def test_kind_duration_and_effect_of_a_recorded_fault(shown: Incident, expected:
     assert plain_numbers(f"{row.kind}|{row.duration}|{row.rest}") == expected
 
 
+@pytest.mark.parametrize(("until_s", "rest"), [(None, "Its gateway refuses connections."), (120, "")])
+def test_silence_is_explained_only_while_it_lasts(until_s: int | None, rest: str) -> None:
+    silent = fault(until_s=until_s, cause="silent", detail="Its gateway refuses connections")
+    assert rows(incident(silent, outage=OUTAGE))[0].rest == rest
+
+
 def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
     recovered = fault(ending=Ending.RECOVERED)
     shown = incident(recovered, fault("b", ending=Ending.REMOVED), fault("a", 125, 129, was_leader=True))
@@ -117,6 +123,11 @@ def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
             "Writes were stopped.",
         ),
         (incident(fault(until_s=None), outage=ONGOING), "outage", "Writes are stopped. a is stopped."),
+        (
+            incident(fault(until_s=None), outage=replace(ONGOING, is_proved=False, is_probable=True), votes=MINORITY),
+            "outage",
+            "Writes are probably stopped. a is stopped.",
+        ),
         (incident(fault(severity=Severity.NOTICE), outage=PAUSE), "pause", "Writes may have paused. a was stopped."),
         (
             incident(fault(), outage=replace(OUTAGE, is_leaderless=True), is_logged=True),

@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.events import event_columns as stored_row
-from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.journal.notes import Note, new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.change_text import types_worded_with
 from helios_desktop.core.model.event_filter import EventFilter, tokens
@@ -270,3 +270,12 @@ def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
                 is_cancelled.reset(token)
         assert allowed > 9
         assert counts == read_timeline(reader).counts(chosen)
+
+
+def test_note_about_a_range_is_no_period_of_the_cluster(tmp_path: Path) -> None:
+    driver, path = calm(three_live(), 10), tmp_path / "a.journal"
+    record(path, driver.observations)
+    add_note(path, note := Note(1, driver.now_ns - 5 * NS, driver.now_ns, None, "deployment", driver.now_ns))
+    with JournalReader(path) as reader:
+        timeline = read_timeline(reader)
+        assert (timeline.notes(), timeline.periods()) == ([note], [])

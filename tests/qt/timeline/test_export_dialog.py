@@ -113,6 +113,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> N
     user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
     user.click(dialog.formats.buttons[Format.EVENTS])
+    assert dialog.size_note.text() == "", "the size of the previous format no longer applies"
     await until(lambda: preview_of(dialog).startswith('{"type":"start"'))
     assert dialog.preview_note.text() == "first 5 of 5 rows"
     assert dialog.size_note.text() == f"5 rows, about {size_text(len(preview_of(dialog)) + 1)}"

@@ -57,6 +57,8 @@ def test_each_page_has_whole_groups(
     while pages[-1].has_older:
         pages.append(Pager(timeline, query, UTC, pages[-1]).older())
     assert all((row, unbundled(rows)) in expected for page in pages for row, rows in page.groups)
+    assert all(set(page.rows) <= {row for group in page.groups for row in group.rows} for page in pages)
+    assert not pages[-1].has_newer
     assert [group.row for group in pages[-1].groups] == [row for row, _rows in expected]
 
 
@@ -71,10 +73,11 @@ def test_flood_is_counted_without_reading_it(timeline: Timeline) -> None:
     assert read.call_count == 10
 
 
+@pytest.mark.parametrize("step", [4, 100])
 def test_page_of_a_growing_flood_follows_or_counts_what_is_new(
-    timeline: Timeline, monkeypatch: pytest.MonkeyPatch
+    timeline: Timeline, step: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(loader, "STEP", 4)
+    monkeypatch.setattr(loader, "STEP", step)
     query = Query(frozenset({RowKind.ERRORS}))
     earlier = Query(query.kinds, EventFilter(until_ns=timeline.newest(query, 3)[-1].at_ns))
     shown = Pager(timeline, earlier, UTC, Page()).newest()
@@ -82,3 +85,12 @@ def test_page_of_a_growing_flood_follows_or_counts_what_is_new(
     assert (pager.held().rows, pager.held().unseen) == (shown.rows, 3)
     assert "297 times" in shown.groups[0].row.subject
     assert [group.row for group in pager.followed().groups] == [group.row for group in pager.newest().groups]
+
+
+def test_burst_of_periodic_messages_leaves_no_hole_while_the_range_moves_on(timeline: Timeline) -> None:
+    kinds, step = frozenset({RowKind.PERIODIC}), loader.STEP
+    rows = timeline.newest(Query(kinds), 4 * step)
+    moved = Query(kinds, EventFilter(since_ns=rows[3 * step - 1].at_ns))
+    page = Pager(timeline, moved, UTC, Page(rows[2 * step :])).followed()
+    assert len(page.rows) >= step
+    assert page.rows == rows[: len(page.rows)]

@@ -16,6 +16,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.timeline.row import Query, RowKind
+from helios_desktop.qt.navigator import UNREADABLE
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -127,6 +128,52 @@ async def test_button_loads_older_rows_if_the_list_is_too_short_to_scroll(driver
     await driver.errors(range(STEP + 10))
     user.click(driver.rows.older)
     assert await driver.listed() == down(STEP + 9, 0)
+    assert (driver.rows.older.isVisible(), driver.header.newer.isVisible()) == (False, False)
+
+
+async def test_older_rows_stay_although_the_list_is_too_short_to_scroll(driver: PanelDriver) -> None:
+    driver.panel.resize(300, (STEP + 20) * driver.rows.sizeHintForRow(0))
+    await driver.errors(range(2 * STEP + 10))
+    driver.panel.scroll_to(time_of(0))
+    await driver.tasks.wait()
+    await driver.refresh()
+    assert await driver.listed() == down(STEP, 0)
+
+
+async def test_chosen_length_moves_with_the_present_but_not_during_a_pause(driver: PanelDriver) -> None:
+    driver.length_s = 2
+    await driver.errors(range(4))
+    await driver.errors([4, 5])
+    assert await driver.listed() == [5, 4, 3]
+    driver.view.navigator.pause()
+    await driver.errors([6, 7])
+    assert await driver.listed() == [5, 4, 3]
+
+
+async def test_selected_time_has_its_headline_although_the_timeline_is_hidden(driver: PanelDriver) -> None:
+    driver.panel.hide()
+    go_on(driver.fake, 5, term=4)
+    driver.fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    go_on(driver.fake, 15, leader="node2", term=5, nodes=NODES[1:])
+    driver.view.navigator.pause()
+    await driver.tasks.wait()
+    assert driver.view.past is not None
+    assert driver.view.past.health.headline.startswith("node1 ")
+
+
+@pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
+async def test_selected_time_is_not_called_healthy_if_the_rows_cannot_be_read(
+    recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
+) -> None:
+    go_on(recorded, 5)
+    path = await written(recorded)
+    show(driver.view, await open_replay(path, recorded.monitor.config))
+    driver.view.navigator.select_time(driver.view.end_ns - NS)
+    await until(lambda: driver.view.past and not driver.view.missing)
+    await asyncio.to_thread(path.rename, tmp_path / "moved")
+    driver.panel.reload()
+    await driver.tasks.wait()
+    assert driver.view.missing == UNREADABLE
 
 
 async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDriver) -> None:
@@ -137,6 +184,7 @@ async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDr
         assert (await driver.listed(), driver.header.newer.text()) == (down(STEP - 1, 0), text)
     user.click(driver.header.newer)
     assert await driver.listed() == down(2 * STEP, STEP + 1)
+    assert driver.rows.hasFocus()
 
 
 async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: PanelDriver) -> None:
@@ -284,6 +332,20 @@ async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver
     go_on(fake, 10, leader="node2", term=9, nodes=NODES[1:])
     await driver.refresh()
     assert panel.page.rows[0].until_ns > before_ns, "a fault that lasts grows, even while the rows are held"
+
+
+async def test_previous_incident_is_not_that_of_the_selected_row(driver: PanelDriver) -> None:
+    for calm_s in (5, 80, 10):  # the last two faults are one incident
+        driver.fake.phase("node3", Phase.LIVE)
+        go_on(driver.fake, calm_s)
+        driver.fake.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+        go_on(driver.fake, 20, nodes=NODES[:2])
+    await driver.refresh()
+    first, second = driver.panel.incidents()
+    assert driver.rows.select(lambda row: row.fault is not None and row.at_ns > second.since_ns)
+    driver.panel.step_to_incident(-1)
+    await driver.tasks.wait()
+    assert [row.incident for row in driver.rows.selected_rows()] == [first]
 
 
 async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: PanelDriver) -> None:

@@ -23,6 +23,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
+from tests.core.timeline.periods import fault
 from tests.qt import user
 from tests.support.fakes import NS, START_S, FakeCluster, view_of
 
@@ -187,6 +188,9 @@ def test_button_leads_to_the_rows_that_scrolling_cannot_reach(driver: ListDriver
         assert rows.older.isVisible() is is_offered
     assert (rows.older.y(), rows.older.height()) == (4 * driver.row_px, driver.row_px)
     assert rows.older.geometry().center().x() == pytest.approx(WIDTH / 2, abs=2)
+    rows.resize(WIDTH, 8 * driver.row_px)
+    rows.viewport().grab()
+    assert (rows.older.y(), rows.older.width()) == (7 * driver.row_px, rows.older.sizeHint().width())
 
 
 def test_rows_that_differ_look_different(driver: ListDriver) -> None:
@@ -230,3 +234,12 @@ def test_relative_time_is_the_age_of_the_row(driver: ListDriver, fake: FakeClust
     fresh = driver.picture(single(0))
     fake.now_s += 5
     assert driver.picture(single(0)) != fresh == driver.picture(single(5, subject="row 0"))
+
+
+def test_lost_member_has_the_symbol_of_a_critical_fault_and_a_slow_one_that_of_a_warning(driver: ListDriver) -> None:
+    def picture(cause: str, severity: Severity) -> QImage:
+        return driver.picture(single(1, kind=RowKind.FAULTS, severity=severity, fault=fault(cause, "a", 1, 9).fault))
+
+    warning = driver.picture(single(1, kind=RowKind.FAULTS, severity=Severity.WARNING))
+    assert picture("stopped", Severity.WARNING) == picture("data_lost", Severity.CRITICAL) != warning
+    assert picture("slow_replication", Severity.WARNING) == warning
