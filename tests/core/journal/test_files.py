@@ -11,7 +11,13 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal.chunk import MIN_LINE_BYTES
-from helios_desktop.core.journal.database import create_recording, open_journal
+from helios_desktop.core.journal.database import (
+    MAX_VALUE_BYTES,
+    check_pages,
+    create_recording,
+    open_journal,
+    salvage_meta,
+)
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.files import RecordingError, check_recording, new_recording, open_reader, reading
 from helios_desktop.core.journal.schema import VERSION
@@ -276,3 +282,24 @@ def test_journal_without_a_log_is_read_from_a_read_only_folder(tmp_path: Path) -
     Path(f"{path}-shm").symlink_to("nowhere")
     with open_reader(path) as reader:
         assert reader.extent().observations == 3
+
+
+def test_closing_interrupts_the_check_for_damage_but_not_the_last_writes() -> None:
+    fill = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n LIMIT 50000) INSERT INTO t SELECT x FROM n"
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as connection:
+        connection.execute("CREATE TABLE t (x CHECK (x > 0))")
+        connection.execute(fill)
+        connection.executescript(
+            "PRAGMA ignore_check_constraints = ON; INSERT INTO t VALUES (0); PRAGMA ignore_check_constraints = OFF"
+        )
+        with pytest.raises(DamagedError):
+            check_pages(connection, is_ending=lambda: False)
+        check_pages(connection, is_ending=lambda: True)  # ends before the last row
+        connection.execute(fill)
+        assert connection.execute("SELECT count(*) FROM t").fetchone() == (100_001,)
+
+
+def test_huge_value_of_a_refused_file_is_not_salvaged(tmp_path: Path) -> None:
+    with closing(sqlite3.connect(path := tmp_path / "a.journal")) as connection:
+        connection.execute(f"CREATE VIEW meta (key, value) AS SELECT 'cluster', zeroblob({MAX_VALUE_BYTES + 1})")
+    assert list(salvage_meta(path)) == []

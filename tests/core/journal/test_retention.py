@@ -9,16 +9,16 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.journal.age import RunPart, without_sleep
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import LowDiskSpaceError, reason_of
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import GIB, SPARE_PAGES, Retention, RetentionLimits
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from tests.core.journal.limited import PLENTY, SEGMENT, JournalWithLimits, run
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 from tests.support.journal_checks import check_whole, event_numbers
-
-pytestmark = pytest.mark.slow
 
 SEGMENT_S: Final = SEGMENT * APART_NS / NS
 DAY_NS: Final = 86_400 * NS
@@ -215,6 +215,7 @@ def test_oldest_data_is_deleted_if_the_file_is_too_large(journal: JournalWithLim
     assert seqs == list(range(seqs[0], 80 * SEGMENT + 1))
 
 
+@pytest.mark.slow
 def test_file_shrinks_except_for_spare_pages(journal: JournalWithLimits) -> None:
     journal.write_segments(8, 3_000_000)
     journal.connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
@@ -373,3 +374,26 @@ def test_oldest_data_is_deleted_if_disk_space_is_low(journal: JournalWithLimits)
     assert seqs == list(range(seqs[0], 40 * SEGMENT + 1))
     assert 1 < seqs[0] < 35 * SEGMENT
     retention.check_free_space(journal.connection)
+
+
+def test_nothing_expires_while_the_servers_deny_the_date(journal: JournalWithLimits) -> None:
+    journal.write_segments(3)
+    for differs, kept in (("yes", segments(0, 1, 2)), ("", segments(2))):
+        journal.writer.describe({CLOCK_DIFFERS: differs})
+        journal.retain(RetentionLimits(age_s=0.5 * SEGMENT_S))
+        assert journal.seqs() == kept
+
+
+@pytest.mark.parametrize(("woke_s", "awake_s"), [(50, 100), (160, 40), (201, 0), (300, 100)])
+def test_only_the_time_since_waking_confirms_the_date(woke_s: int, awake_s: int) -> None:
+    (part,) = without_sleep([RunPart(100 * NS, 200 * NS)], [10 * NS, woke_s * NS])
+    assert (part.length_ns, part.end_ns) == (awake_s * NS, 200 * NS)
+
+
+def test_calm_rest_of_a_run_does_not_lack_its_events(journal: JournalWithLimits) -> None:
+    journal.write_segments(1)
+    journal.grow_old()
+    journal.retain(RetentionLimits(age_s=1.0))
+    assert (journal.seqs(), event_numbers(journal.connection)) == ([SEGMENT + 1], [])
+    with JournalReader(journal.path) as reader:
+        assert not reader.lacks_events()

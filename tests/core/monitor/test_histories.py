@@ -1,24 +1,28 @@
 """Which history a cluster continues, what a new run says about the time in between, and retention."""
 
 import asyncio
+import os
 import random
 import re
 import shutil
 import sqlite3
 import time
 from contextlib import closing
+from datetime import UTC
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
 from helios_desktop.cli.exit_codes import CommandError
+from helios_desktop.cli.history import history_of
 from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState, LastSeen
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.journal.appender import JournalAppender, add_note
+from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.paths import is_set_aside, journal_folder
@@ -41,6 +45,7 @@ from helios_desktop.core.timeline.timeline import read_timeline
 from tests.support.command_line import run
 from tests.support.guide_server import EXAMPLES, guide_server, message_text
 from tests.support.helios_days import NODES, record_days, zero_page
+from tests.support.systems import CONFIG_HOME, DATA_HOME
 from tests.support.timelines import followed, rows_of
 from tests.support.waiting import until
 
@@ -233,6 +238,14 @@ async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str,
     assert [is_set_aside(history.path) for history in list_histories(tmp_path)].count(True) == 1
 
 
+async def test_journal_that_could_never_be_exported_is_not_continued(tmp_path: Path) -> None:
+    path = await record(tmp_path / "a.journal", end_s=NOW_S - DAY_S)
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute("UPDATE run SET ended_ns = 'never'")  # SQLite's own check accepts this
+    with opened(await record(path)) as reader:
+        assert [row.type for row in rows_of(read_timeline(reader))] == ["start", "error"]
+
+
 async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_path: Path) -> None:
     monitors: list[Monitor] = []
     async with guide_server() as server, asyncio.TaskGroup() as tasks:
@@ -248,3 +261,59 @@ async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_pa
         await until(lambda: parse_key(["localhost:1"]).places < list_histories(tmp_path)[0].key.places)
         await until(lambda: list_histories(tmp_path)[0].about.get("clock_differs"))
         watching.cancel()
+
+
+@pytest.fixture
+def journals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The folder of the journals, for a user who has saved localhost:1 as "prod"."""
+    for variable in (CONFIG_HOME, DATA_HOME):
+        monkeypatch.setenv(variable, str(tmp_path))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
+    return journal_folder()
+
+
+@pytest.mark.parametrize(
+    ("name", "intact", "damaged", "later_s", "is_read"),
+    [
+        ("localhost:1", "a", "b", 60, False),
+        ("localhost:1", "a", "b", -60, True),
+        ("localhost:1", "a", "b-damaged-20261229T101010", 60, True),
+        ("prod", "a", "b", 60, False),
+        ("prod", "profile-p", "b", 60, True),
+    ],
+)
+async def test_unidentified_journal_is_an_error_only_if_it_can_be_the_latest_history(
+    journals: Path,
+    capsys: pytest.CaptureFixture[str],
+    *,
+    name: str,
+    intact: str,
+    damaged: str,
+    later_s: int,
+    is_read: bool,
+) -> None:
+    path = await record(journals / f"{intact}.journal")
+    zero_page(other := shutil.copyfile(path, journals / f"{damaged}.journal"), "meta")
+    os.utime(other, (NOW_S + later_s, NOW_S + later_s))
+    if is_read:
+        assert history_of(name) == path
+        assert f"not read: {other} is damaged" in capsys.readouterr().err
+    else:
+        with pytest.raises(CommandError, match=re.escape(f"This may be the history of {name}: {other} is damaged")):
+            history_of(name)
+
+
+async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_of_another_cluster(
+    journals: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    zero_page(other := await record(journals / "other.journal", "localhost:2"), "chunk")
+    os.utime(other, (NOW_S + 60, NOW_S + 60))
+    open_journal(empty := journals / "empty.journal").close()
+    describe(empty, sources="localhost:1")
+    assert (history_of("localhost:1"), capsys.readouterr().err) == (None, "")
+    older, latest = await record(journals / "a.journal", end_s=NOW_S - DAY_S), await record(journals / "b.journal")
+    assert history_of("localhost:1", UTC) == latest
+    reading, skipped = capsys.readouterr().err.splitlines()
+    assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
+    assert "not read: another history until 2027-01-14" in skipped
+    assert skipped.endswith(str(older))
