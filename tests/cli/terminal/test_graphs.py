@@ -4,7 +4,8 @@ import re
 
 import numpy as np
 
-from helios_desktop.cli.terminal.graphs import TimeAxis, _scale, trace
+from helios_desktop.cli.terminal.graphs import TimeAxis, _scale, member_graphs, trace
+from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.cluster.history.series import Series
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES
@@ -59,3 +60,11 @@ def test_latency_keeps_its_past_when_the_gateway_sends_only_the_mix_of_all_rpcs(
         guide.run(5)
         guide.frame(GATEWAY, "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", kind: stats}}})
     assert re.search(r"node2 .* 4 ms +700 ms", screen(PlayedMonitor(guide.observations)))
+
+
+def test_neither_commits_nor_the_term_have_a_graph_of_their_own() -> None:
+    guide = Guide()
+    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    guide.run(60)
+    graphs = member_graphs(ViewReader(PlayedMonitor(guide.observations)).take(), 300)
+    assert [graph.title for graph in graphs] == ["Latency of append_entries"]

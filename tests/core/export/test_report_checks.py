@@ -157,7 +157,7 @@ def test_times_without_writes_and_with_only_logs_are_named() -> None:
     writes = WriteHistory(rises=tuple(Rise(1, 0, at_s * NS) for at_s in (90, 115, 130)))
     observer = three_live().observer("node1")
     observer = replace(observer, freshness=replace(observer.freshness, last_status_ns=148 * NS))
-    state = replace(STATE, writes=writes, observers={"node1": observer})
+    state = replace(STATE, writes=writes, observers={"node1": observer, "down": ObserverState("down")})
     after_gap = replace(state, writes=replace(writes, since_ns=147 * NS))
     assert said(checked(after_gap), "Writes") == "Writes were applied, and no outage was seen."
     assert said(checked(replace(state, logged_until_ns=110 * NS)), "Writes") == (

@@ -33,6 +33,7 @@ from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from tests.core.timeline.periods import fault
+from tests.support.fold_driver import three_live
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES
 from tests.support.reports import record, report
@@ -234,3 +235,28 @@ def test_usually_is_that_of_the_row_and_nothing_is_claimed_after_a_lost_connecti
     assert re.search(r"100 ms\W*peak\W*usually 2.5 ms", page.text)
     assert "Writes were applied, and no outage was seen." in page.text
     assert "The leader was node1 in term 5." in page.text
+
+
+@pytest.mark.parametrize(("peak_ms", "has_limit"), [(300, True), (50, False)])
+def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_limit: bool) -> None:
+    store, curves = SeriesStore(), Curves(SPAN, ["wal_fsync"])
+    for node, values in (("a", [2] * 30), ("b", [8] * 29 + [peak_ms])):
+        series = Series()
+        for time_s, value in enumerate(values, 1):
+            series.append(time_s, value, origin="", is_after_gap=False)
+        store.put(SeriesKey("measured", "wal_fsync", "value", node), series)
+    curves.add(store)
+    drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
+    assert re.findall(r"[\d.]+", f"{drawn.extreme} {drawn.usual}") == [str(peak_ms), "8"]
+    assert (drawn.threshold is not None) is has_limit
+    in_incident = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (25 * NS, 35 * NS), ("b",))
+    assert (in_incident.extreme, in_incident.usual) == (drawn.extreme, drawn.usual)
+
+
+def test_calm_cluster_has_an_empty_lane_of_faults() -> None:
+    driver = three_live()
+    driver.beat()
+    driver.wait(5)
+    span = driver.observations[0].received_ns, driver.now_ns
+    summary = RangeSummary([RecordedPart(*span, ClusterState(), driver.state, roles=driver.state.role_spans)], [], ())
+    assert chart(summary, Curves(span, []), TimeFormatter(UTC, *span), None).lanes[-1] == ("Faults", [])
