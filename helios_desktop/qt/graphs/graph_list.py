@@ -204,7 +204,7 @@ class GraphList(QTreeWidget):
         self._show_values()
         names = [row.title for row in self.rows if row.key]
         needed = max(map(self.fontMetrics().horizontalAdvance, names), default=0) + self.fontMetrics().height()
-        room = self.viewport().width() - sum(map(self.sizeHintForColumn, (_VALUE, _NOTE, _SIGN)))
+        room = self.viewport().width() - sum(map(self.columnWidth, (_VALUE, _NOTE, _SIGN)))
         self.setColumnHidden(_SPARKLINE, room - COLUMNS < needed)  # a name says more than its sparkline
 
     def _show_rows(self, listed: Sequence[ListedGraph]) -> None:
