@@ -84,3 +84,13 @@ def test_probable_outage_is_red_unless_it_may_have_taken_no_time() -> None:
     found = bands_of(ClusterState(now_ns=40, outages=outages))
     assert [band.proved_ns for band in found] == [(11, 14), None, (31, 40)]
     assert found[-1].text == "writes probably stopped"
+
+
+def test_probable_outage_that_may_be_over_is_red_only_as_far_as_it_was_seen() -> None:
+    outage = Outage((8, 11), 14, is_proved=False, is_probable=True, may_be_over=True)
+    assert bands_of(ClusterState(now_ns=40, outages=(outage,))) == [Band(8, 40, outage, (11, 14))]
+
+
+def test_period_with_only_the_uncertain_end_of_an_outage_has_no_red() -> None:
+    outage = Outage((8, 11), 14, 30)
+    assert bands([Period(20, 40, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(20, 30, outage)]

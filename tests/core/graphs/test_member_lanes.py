@@ -8,7 +8,7 @@ from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
-from tests.support.fold_driver import three_live
+from tests.support.fold_driver import FoldDriver, three_live
 from tests.support.guide_messages import Guide
 from tests.support.incidents import incident_of
 
@@ -54,6 +54,7 @@ def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
     periods = [Period(10, 100, state, {}, (stop, unrelated))]
     leads = leader_lane(periods, 20)
     assert [(lead.leader, lead.since_ns) for lead in leads] == [("node1", 10), (None, 50), ("node1", 60), (None, 90)]
+    assert [lead.until_ns for lead in leads] == [50, 60, 90, 100]
     assert leader_lane(periods, 55) == leads[1:]
     lanes = member_lanes(periods, leads, 20)
     assert {node: [part[1:4] for part in parts] for node, parts in lanes.items()} == {
@@ -97,3 +98,9 @@ def test_leadership_at_a_time_is_that_of_the_lane() -> None:
             found = leadership_at(state, at_ns)
             assert found is not None
             assert (found.leader, found.is_known, found.outage) == (lead.leader, lead.is_known, lead.outage)
+
+
+def test_sender_of_a_latency_is_unknown_until_the_gateway_names_its_node() -> None:
+    driver = FoldDriver()
+    driver.live("gateway")
+    assert senders_of([], driver.state) == [(0, "")]

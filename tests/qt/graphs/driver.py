@@ -6,10 +6,13 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.stack import GraphStack
 from tests.qt import user
-from tests.support.fakes import NS, FakeCluster
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.incidents import incident_of
 from tests.support.recordings import go_on
 
 NBSP = "\N{NO-BREAK SPACE}"
@@ -93,3 +96,21 @@ def tip(panel: GraphsPanel, at: QPoint) -> str:
     user.point(panel, at - QPoint(1, 0))
     user.point(panel, at)
     return QTextDocumentFragment.fromHtml(panel.toolTip()).toPlainText()
+
+
+def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
+    """Return the timeline's row about a fault of node2. The times count from `START_S`."""
+    since_ns = START_S * NS + round(since_s * NS)
+    incident = incident_of(cause, ["node2"], since_ns)
+    return Row(
+        key=f"{cause} {since_s}",
+        at_ns=since_ns,
+        kind=RowKind.FAULTS,
+        type="fault",
+        severity=Severity.WARNING,
+        subject=f"node2 {cause}",
+        duration_ns=0 if until_s is None else round((until_s - since_s) * NS),
+        is_lasting=until_s is None,
+        incident=incident,
+        fault=incident.faults[0],
+    )

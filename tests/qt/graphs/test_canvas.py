@@ -1,15 +1,19 @@
 """When the graphs are drawn, which of them, and for what time."""
 
 import pytest
-from PySide6.QtCore import QSettings
+from PySide6.QtCore import QRect, QSettings
+from PySide6.QtGui import QColor
 from PySide6.QtTest import QSignalSpy
 
 from helios_desktop.core.graphs.definitions import standard_graphs
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
+from helios_desktop.qt.style.theme import DARK
 from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, legend, run
+from tests.qt.graphs.driver import NBSP, drawn, fault_row, legend, place, run
+from tests.qt.graphs.sheet import filled, marked, row
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import written
 
@@ -71,6 +75,8 @@ def test_screen_reader_is_not_interrupted_by_new_values(panel: GraphsPanel, live
         assert f"p99 4{NBSP}ms" in drawn(panel).accessibleDescription()
     panel.view.navigator.select_time(at(18))
     assert f"p99 8{NBSP}ms" in drawn(panel).accessibleDescription()
+    panel.view.navigator.select_time(at(8))
+    assert f"p99 4{NBSP}ms" in drawn(panel).accessibleDescription()
 
 
 def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -82,6 +88,9 @@ def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeClust
     for second, title in (2, "at 22:13:22"), (2 - 86_400, "13 Nov at 22:13:22"):
         panel.point(at(second))
         assert legend(panel)[0][1].split() == title.split()
+    panel.view.navigator.go_back()
+    panel.range.select(START_S, START_S + 3)
+    assert legend(panel)[0][1] == "at 22:13:23"
 
 
 async def test_range_of_a_file_follows_the_selected_time(panel: GraphsPanel, recorded: FakeCluster) -> None:
@@ -109,3 +118,119 @@ def test_choice_of_graphs_is_adapted_to_what_the_source_has(settings: QSettings)
     selection.show(["term"])
     assert settings.value("graphs") == '{"shown":["term","metric:gauge:elsewhere"]}'
     assert selection.available(["unknown", "round_trip", "lag"]) == ["lag"]
+
+
+@pytest.mark.parametrize(
+    ("wanted", "expected"), [((-30, -10), [-30, -10]), ((-10, 20), [-29, 1])], ids=["past", "beyond the present"]
+)
+def test_zoom_keeps_its_length_and_ends_a_second_after_the_data_at_the_latest(
+    panel: GraphsPanel, live: FakeCluster, wanted: tuple[int, int], expected: list[int]
+) -> None:
+    show(panel.view, live.monitor)
+    panel.zoom_to(*map(at, wanted))
+    assert seconds(panel) == expected
+
+
+def test_axis_stands_still_while_times_are_selected_and_moves_only_to_show_one(
+    panel: GraphsPanel, live: FakeCluster
+) -> None:
+    show(panel.view, live.monitor)
+    panel.range.follow(60)
+    settle(panel)
+    for second, expected in (-20, [-60, 0]), (-50, [-60, 0]), (-200, [-230, -170]), (5, [-55, 5]):
+        live.now_s += 10
+        panel.view.navigator.select_time(at(second))
+        assert seconds(panel) == expected
+        panel.redraw()
+        assert seconds(panel) == expected
+    panel.view.navigator.select_time(None)
+    assert seconds(panel) == [-20, 40]
+
+
+def test_axis_says_now_only_while_it_follows_the_present(panel: GraphsPanel, live: FakeCluster) -> None:
+    show(panel.view, live.monitor)
+    assert [flag.text for flag in drawn(panel).flags] == ["now"]
+    panel.range.select(START_S - 30, START_S - 10)
+    assert not drawn(panel).flags
+    panel.range.reset()
+    panel.view.navigator.select_time(at(-20))
+    assert [flag.text for flag in drawn(panel).flags] == ["22:13:00"]
+
+
+def test_faults_have_a_bar_and_those_that_lose_no_member_tint_the_plots(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 40)
+    show(panel.view, live.monitor)
+    panel.range.select(START_S + 5, START_S + 45)
+    settle(panel)
+    past = [fault_row("stopped", since_s, since_s + 2) for since_s in (0, 10)]
+    panel.show_rows((), [*past, fault_row("slow_disk", 20, 25), fault_row("slow_disk", 30, None)])
+    picture, plot = drawn(panel).grab().toImage(), panel.drawn[0]
+
+    def near(*times_s: int) -> object:
+        return pytest.approx([place(panel, START_S + at_s).x() for at_s in times_s], abs=1)
+
+    leader, faults = (row(picture, number * plot.style.measures.lane - BELOW_LINE_PX) for number in (1, 2))
+    assert filled(leader, plot.style.colour_of("node1")) == near(5, 40)
+    assert [filled(faults, DARK.critical), filled(faults, DARK.warning)] == [near(10, 12), near(20, 25, 30, 40)]
+    pixels = row(picture, round(plot.area.bottom()) - 9)
+    tint = pixels[place(panel, START_S + 22).x()]
+    assert filled(pixels, tint) == near(20, 25, 30, 40)
+    assert DARK.background.red() < tint.red() < DARK.warning.red() / 3, "amber lines must stand out from it"
+
+
+def test_each_lane_has_its_name_and_the_leader_its_star_only_in_the_present(
+    panel: GraphsPanel, live: FakeCluster
+) -> None:
+    def gutter() -> list[list[QColor]]:
+        picture = drawn(panel).grab(QRect(0, 0, panel.gutter, panel.lanes_px)).toImage()
+        return [row(picture, y) for y in range(picture.height())]
+
+    show(panel.view, live.monitor)
+    settle(panel)
+    heights = QSignalSpy(panel.heights_changed)
+    panel.toggle_node_lanes()
+    settle(panel)
+    assert heights.count() == 1
+    lane_px, present = panel.lanes_px // 5, gutter()
+    for top in range(0, panel.lanes_px, lane_px):
+        inked = [y for y in range(lane_px) if marked(present[top + y])]
+        assert 0 < inked[0] < lane_px / 2 < inked[-1] < lane_px - 1
+    assert {y // lane_px for y, pixels in enumerate(present) if DARK.accent in pixels} == {2}
+    panel.view.navigator.select_time(at(-5))
+    assert not any(DARK.accent in pixels for pixels in gutter())
+
+
+@pytest.mark.parametrize(("height", "nodes", "lanes"), [(800, 3, 0), (1_080, 7, 7), (1_080, 9, 0)])
+def test_nodes_have_lanes_if_there_is_room_or_on_request_in_any_time_range(
+    panel: GraphsPanel, live: FakeCluster, height: int, nodes: int, lanes: int
+) -> None:
+    names = [f"node{number}" for number in range(1, nodes + 1)]
+    live.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 4, "peers": names[1:]})
+    panel.setFixedHeight(height)
+    show(panel.view, live.monitor)
+    assert [lane.node for lane in panel.node_lanes] == names[:lanes], "already before the first frame"
+    panel.range.select(START_S - 900, START_S - 800)
+    panel.toggle_node_lanes()
+    assert [lane.node for lane in drawn(panel).node_lanes] == names[lanes:]
+
+
+@pytest.mark.parametrize(
+    ("average_px", "expected"),
+    [(84, [180, 36, 36]), (92, [180, 48, 48]), (110, [210, 60, 60]), (200, [400, 100, 100])],
+)
+def test_latency_is_the_largest_graph_and_the_others_shrink_first(
+    panel: GraphsPanel, live: FakeCluster, average_px: int, expected: list[int]
+) -> None:
+    show(panel.view, live.monitor)
+    panel.shown.toggle("lag")
+    panel.set_heights(3, average_px)
+    assert [plot.area.height() for plot in drawn(panel).drawn] == expected
+
+
+def test_node_that_joins_later_does_not_shorten_the_lanes(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 20)
+    peers = ["node2", "node3", "node4"]
+    live.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 4, "peers": peers})
+    live.wait(1)
+    show(panel.view, live.monitor)
+    assert [(lead.leader, lead.since_ns) for lead in drawn(panel).lanes.leads] == [("node1", at(0))]

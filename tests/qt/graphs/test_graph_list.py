@@ -7,13 +7,14 @@ from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication, QMenu
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, place
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import go_on
 from tests.support.waiting import until
 
@@ -237,3 +238,44 @@ def test_sparkline_rises_within_its_cell(listed: GraphList, panel: GraphsPanel, 
         x = round(share * cell.width())
         inked = [y for y in range(3, cell.height() - 3) if cell.pixel(x, y) != cell.pixel(x, 3)]
         assert min(inked) == pytest.approx(height, abs=1)
+
+
+def test_listed_values_follow_the_selected_time(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
+    report(live, 3)
+    panel.range.select(START_S, START_S + 20)
+    drawn(panel)
+    listed.show()
+    model = listed.model()
+    assert (model.index(0, 0).data(), model.index(1, 2).data()) == ("Custom metrics", "405")
+    for second, time in (5, "22:13:25"), (10, "22:13:30"):
+        panel.pin_at((START_S + second) * NS)
+        drawn(panel)
+        assert model.index(0, 0).data() == f"Custom metrics · Values at {time}"
+        assert model.index(1, 2).data() == str(27 * second)
+
+
+def test_sparklines_give_way_before_the_longest_name_is_cut(
+    listed: GraphList, panel: GraphsPanel, live: FakeCluster
+) -> None:
+    name = "requests_waiting_in_the_queue"
+    live.frame("node1", "custom_metrics", {name: {"type": "gauge", "value": 5}})
+    listed.show()
+    hidden: list[bool] = []
+    for width in range(550, 200, -25):
+        listed.resize(width, 300)
+        panel.redraw()
+        QApplication.processEvents()
+        hidden.append(listed.isColumnHidden(1))
+        assert hidden[-1] or listed.columnWidth(0) > listed.fontMetrics().horizontalAdvance(name)
+    assert (hidden[0], hidden[-1]) == (False, True)
+
+
+def test_only_graphs_with_data_are_offered(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
+    alone = FakeCluster()
+    alone.phase("node1", Phase.LIVE)
+    alone.status("node1")
+    listed.show()
+    for cluster, titles in (alone, ["Term"]), (live, ["Lag", "Term"]):
+        show(panel.view, cluster.monitor)
+        drawn(panel)
+        assert [graph.title for graph in listed.rows] == ["More graphs", *titles]

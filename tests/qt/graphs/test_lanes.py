@@ -206,6 +206,7 @@ def test_each_fault_has_a_named_bar_from_its_beginning_to_its_end(qapp: QApplica
     lanes = lanes_in(ClusterState())
     picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
     assert [(round(text.left), text.words) for text in texts] == [(106, "a stopped"), (706, "slow")]
+    assert all(text.middle + STYLE.measures.axis / 2 < -1 for text in texts), "the words are above the bar"
     assert [filled(row(picture, LINE_Y), fill) for fill in (DARK.critical, DARK.warning)] == [[100, 103], [700, WIDTH]]
 
 
@@ -214,3 +215,15 @@ def test_long_fault_keeps_its_name_right_after_a_short_one(qapp: QApplication) -
     lanes = lanes_in(ClusterState())
     _picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
     assert [text.words for text in texts] == ["no writes", "a slow disk"]
+
+
+def test_time_with_an_unknown_leader_says_so_if_it_has_room(qapp: QApplication) -> None:
+    blind = BlindSpan(200 * NS, 400 * NS), BlindSpan(990 * NS, 995 * NS)
+    lanes = lanes_in(ClusterState(leaderships=(LeadershipSpan(NAMES[0], 1, 0),), blind_spans=blind))
+    assert words(lanes, None) == ["a, term 1", "unknown", "a, term 1"]
+
+
+def test_parts_are_cut_to_the_visible_range() -> None:
+    parts = [Part("", since, since + 35, "") for since in range(50, 250, 40)]
+    found = boxes(parts, TimeScale(100, 200, WIDTH), lambda _part: (0,))
+    assert found == [(0, 250, parts[1]), (300, 650, parts[2]), (700, WIDTH, parts[3])]

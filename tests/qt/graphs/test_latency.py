@@ -1,7 +1,7 @@
 """The latency graph and its two menus."""
 
 import pytest
-from PySide6.QtCore import QSettings
+from PySide6.QtCore import QSettings, Qt
 from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
@@ -10,8 +10,8 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.view import ViewContext
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, latency_report, run, samples
-from tests.support.fakes import FakeCluster, show
+from tests.qt.graphs.driver import drawn, graph, latency_report, legend, run, samples
+from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import go_on
 
 
@@ -108,6 +108,7 @@ def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel
     assert "between two messages" in graph(panel).definition.caption
     panel.choose_latency("append_entries", "max")
     assert "between two messages" not in graph(panel).definition.caption
+    assert {sample[1:] for sample in samples(panel)} == {("max since start", 10)}
 
 
 def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
@@ -115,3 +116,46 @@ def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, sett
     made = GraphsPanel(view, settings, Tasks())
     qtbot.addWidget(made)
     assert made.shown.keys == ["lag", "latency"]
+
+
+def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
+    panel: GraphsPanel, live: FakeCluster
+) -> None:
+    for count in range(1, 9):
+        go_on(live, 1)
+        stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 900}
+        live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+    show(panel.view, live.monitor)
+    assert legend(panel)[1:] == [
+        ["mean", "2.5 ms", "2.5 ms", "2.5 ms"],
+        ["avg since start", "2.5 ms", "", ""],
+        ["min since start", "1 ms", "", ""],
+        ["max since start", "900 ms", "", ""],
+    ]
+    strokes = {shown.line.name: panel.drawn[0].pen_of(shown.line)[1] for shown in graph(panel).lines}
+    assert strokes == {"mean": Qt.PenStyle.SolidLine, "avg since start": Qt.PenStyle.DashLine}
+    assert graph(panel).axis.top < 10
+    table = panel.labels.tables[0]
+    user.click_row(table, table.model().index(3, 0))
+    assert legend(panel)[3:] == [["min since start", "\N{EN DASH}", "", ""], ["max since start", *["900 ms"] * 3]]
+    assert graph(panel).axis.top >= 900
+
+
+def test_latency_to_all_peers_has_the_colour_of_the_leader_of_its_time(panel: GraphsPanel, live: FakeCluster) -> None:
+    def colours() -> dict[str, str]:
+        return {shown.line.name: panel.drawn[0].pen_of(shown.line)[0].name() for shown in graph(panel).lines}
+
+    stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
+    for leader, term in [("node1", 4)] * 3 + [("node2", 5)] * 3:
+        go_on(live, 5, leader=leader, term=term)
+        live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
+    show(panel.view, live.monitor)
+    old, new = (drawn(panel).drawn[0].style.colour_of(node).name() for node in ("node1", "node2"))
+    grey = panel.view.theme.text_tertiary.name()
+    assert colours() == {"avg": new, "min": grey, "max": grey}
+    panel.view.navigator.select_time((START_S + 10) * NS)
+    assert colours() == {"avg": old, "min": grey, "max": grey}
+    panel.choose_latency("append_entries", "max")
+    assert colours() == {"max": old}
+    (commits,) = graph(panel, "commit_rate").lines
+    assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text, "they belong to no node"

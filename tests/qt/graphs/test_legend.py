@@ -3,9 +3,10 @@
 import pytest
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, legend, place, run, tip
+from tests.qt.graphs.driver import drawn, fault_row, graph, legend, place, run, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import go_on
 
@@ -76,3 +77,44 @@ def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
     panel.show_rows([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)], ())
     assert [marker.is_note for marker in drawn(panel).drawn[0].style.markers] == [True]
     assert tip(panel, place(panel, START_S + 20)).startswith("switch replaced")
+
+
+def test_usual_value_leaves_out_a_fault_that_fills_most_of_the_range(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 10)
+    run(live, 20, 400)
+    show(panel.view, live.monitor)
+    drawn(drawn(panel)).show_rows((), [fault_row("slow_disk", 11, None)])
+    assert legend(panel)[2] == ["node2", "400 ms", "4 ms", "400 ms"]
+
+
+def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
+    panel: GraphsPanel, live: FakeCluster
+) -> None:
+    run(live, 10)
+    for node in ("node1", "node2", "node3"):
+        live.sent_subscribe(node, ALL_TOPICS - {Topic.LATENCY})
+    go_on(live, 10)
+    show(panel.view, live.monitor)
+    table, button = drawn(panel).labels.tables[0], panel.labels.title_of(graph(panel)).turn_on
+    assert (table.isVisible(), button.isVisible()) == (False, True)
+    user.click(panel, place(panel, START_S + 5))
+    assert legend(panel)[2][:2] == ["node2", "4 ms"]
+    assert (table.isVisible(), button.isVisible()) == (True, False)
+    assert tip(panel, place(panel, START_S + 18)) == "Turned off"
+
+
+@pytest.mark.parametrize(
+    ("name", "width", "is_whole"),
+    [("node10", 700, True), ("frankfurtmain", 1_200, True), ("frankfurtmain", 800, False), ("x" * 60, 1_200, False)],
+)
+def test_legend_grows_for_a_long_name_only_if_the_plot_has_room_to_spare(
+    panel: GraphsPanel, live: FakeCluster, name: str, width: int, is_whole: bool
+) -> None:
+    stats = {"count": 9, "avg_value_ms": 2, "min_value_ms": 1, "max_value_ms": 9, "p99_value_ms": 4.44}
+    for _second in range(5):
+        go_on(live, 1)
+        live.frame("node1", "latency", {"aggregated": {}, "peers": {name: {"peer_id": name, "append_entries": stats}}})
+    panel.resize(width, panel.height())
+    show(panel.view, live.monitor)
+    assert (name in [row[0] for row in legend(drawn(panel))]) is is_whole
+    assert panel.drawn[0].area.width() > 0.55 * width

@@ -12,7 +12,7 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.placed_graph import NAME_GAP_PX
 from helios_desktop.qt.widgets.painting import measure_text
 from tests.qt import user
-from tests.qt.graphs.driver import drag, drawn, graph, legend, place, run, stack, tip
+from tests.qt.graphs.driver import drag, drawn, fault_row, graph, legend, place, run, stack, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
 
 
@@ -161,3 +161,28 @@ def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, liv
     for second, text in (20, f"Bookmark {values}"), (25, values), (70, "No data"), (95, values):
         assert tip(panel, place(panel, START_S + second)) == text
     assert tip(panel, QPoint(20, 5)) == ""
+
+
+def test_tool_tip_names_a_fault_for_as_long_as_it_lasts(panel: GraphsPanel) -> None:
+    panel.show_rows((), [fault_row("stopped", 10, 15), fault_row("frozen", 30, None)])
+    on_lane = [tip(panel, place(panel, START_S + second, y=30)) for second in (8, 12, 17, 39)]
+    assert on_lane == ["", "node2 stopped", "", "node2 frozen"]
+    assert tip(panel, place(panel, START_S - 15)) == "No data"
+
+
+@pytest.mark.parametrize(
+    ("clicked_s", "selected_s"), [(19.3, 19), (20.3, 20.3), (23.3, 23)], ids=["before", "inside", "after"]
+)
+def test_click_snaps_to_a_sample_but_not_out_of_a_fault(
+    panel: GraphsPanel, clicked_s: float, selected_s: float
+) -> None:
+    panel.show_rows((), [fault_row("stopped", 20.1, 22)])
+    panel.range.select(START_S + 15, START_S + 25)
+    user.click(panel, place(drawn(panel), START_S + clicked_s))
+    assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(selected_s, abs=0.03)
+
+
+def test_pointer_in_the_gutter_does_not_snap_to_the_first_sample(panel: GraphsPanel) -> None:
+    panel.range.select(START_S + 9.99, START_S + 20)
+    assert tip(panel, QPoint(drawn(panel).gutter - 2, 80)).startswith("Latency")
+    assert panel.pointed_ns is None

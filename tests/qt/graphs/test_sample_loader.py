@@ -3,8 +3,9 @@
 from pathlib import Path
 
 from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
-from tests.support.fakes import NS, START_S, FakeCluster, strict_tasks, view_of
+from tests.support.fakes import NS, START_S, FakeCluster, show, strict_tasks, view_of
 from tests.support.recordings import begin, written
 
 
@@ -77,3 +78,13 @@ async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(
         assert reader.starts_reading(100, 200) is is_read
     await reader.loaded()
     await without_samples.monitor.close_recording()
+
+
+async def test_recording_shows_what_is_in_memory_until_its_range_is_read(recorded: FakeCluster) -> None:
+    reader, replay = Reader(recorded), await open_replay(await written(recorded), recorded.monitor.config)
+    show(reader.view, None)  # or its own journal would lead back to the live cluster
+    show(reader.view, replay)
+    await reader.loaded()
+    scale = TimeScale(replay.first_ns, replay.last_ns, 1_000)
+    assert [period.state for period in reader.loader.request(reader.view, replay, scale)] == [replay.state]
+    assert (await reader.loaded())[:3] == [0, 30, 90], "the second session is still being written"

@@ -301,11 +301,14 @@ def test_length_fits_the_data_until_the_user_chooses_one(settings: QSettings) ->
 
     def seen(first_s: int = 5_900) -> tuple[float, float, bool, bool]:
         end_s = round(shown.recorded[1]) if shown.recorded else 6_000
-        return *shown.visible(end_s * NS, first_s, 120), shown.is_whole, bool(shown.chosen_length_s)
+        return *shown.visible(end_s * NS, first_s, 120), shown.is_whole, shown.chosen_length_s is not None
 
     assert [seen(first_s)[0] for first_s in (7_000, 5_900, 0)] == [5_940, 5_880, 5_400]
     shown.follow(300)
     assert seen() == (5_700, 6_000, False, True)
+    shown.select(10, 20)
+    assert seen() == (10, 20, False, False)
+    shown.reset()
     shown.recorded = 1_000, 1_200
     assert seen() == (1_000, 1_200, True, False)
     shown.select(10, 10)
@@ -317,7 +320,7 @@ def test_length_fits_the_data_until_the_user_chooses_one(settings: QSettings) ->
     shown.recorded = None
     shown.show_everything()
     assert seen() == (5_896, 6_000, True, False), "with a margin of four pixels"
-    assert (changes.count(), VisibleRange(settings).length_s) == (5, 300)
+    assert (changes.count(), VisibleRange(settings).length_s) == (7, 300)
 
 
 def test_keys_move_by_a_tenth_and_zoom_around_the_middle() -> None:
