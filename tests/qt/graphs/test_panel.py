@@ -355,6 +355,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded)
     replay = await open_replay(path, recorded.monitor.config)
+    show(view, None)  # or its own journal would lead back to the live cluster
     show(view, replay)
     await until(lambda: loader.request(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
     loader.close()
