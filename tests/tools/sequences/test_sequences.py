@@ -80,8 +80,16 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "go-leader-frozen",
         "go-three-of-five-killed",
         "go-two-of-four-killed",
+        "plain-all-restarted-without-data",
+        "plain-follower-cut-off",
+        "plain-follower-frozen",
+        "plain-half-lost-idle",
+        "plain-kill-and-cut",
         "plain-leader-and-follower-killed",
+        "plain-leader-cut-off-idle",
+        "plain-leader-killed",
         "plain-leader-with-minority",
+        "plain-majority-lost",
     ),
 )
 def test_history_of_a_recorded_sequence_is_true(name: str) -> None:
