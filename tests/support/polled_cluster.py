@@ -33,6 +33,7 @@ class Member:
 
     commits, applies: whether its indices follow those of the cluster; unapplied: how far behind it applies
     missing_revisions: how much lower its revision is than it should be
+    status_wait_ms:   how much longer its status takes than its metrics
     started_s:        when its process started, in seconds from the beginning
     cut:              the peers to which it has no link
     stale:            the peers from which it receives nothing, although they receive from it
@@ -53,6 +54,7 @@ class Member:
     missing_revisions: int = 0
     errors: tuple[str, ...] = ()
     took_ms: float = 1.0
+    status_wait_ms: float = 0.0
     syncs: int = 10
     sync_ms: float = 2.0
     round_trip_ms: float = 0.0
@@ -172,7 +174,7 @@ class PolledCluster(FoldDriver):
             "errors": member.errors,
             "version": member.version,
         }
-        self.respond(member.name, STATUS, {"took_ms": member.took_ms, "response": response})
+        self.respond(member.name, STATUS, {"took_ms": member.took_ms + member.status_wait_ms, "response": response})
 
     def _scrape(self, member: Member) -> metrics.Scrape:
         others = [item for item in self.members.values() if item is not member]

@@ -15,6 +15,14 @@ def test_slow_tunnel_is_no_starved_member(size: int) -> None:
     assert cluster.incidents == []
 
 
+def test_slow_status_over_a_slow_tunnel_is_no_starved_member() -> None:
+    cluster = PolledCluster()
+    cluster.change("abc", took_ms=150)
+    cluster.change("a", status_wait_ms=600)
+    cluster.run(12)
+    assert "starved" not in [cause for cause, _nodes, _is_over in cluster.findings]
+
+
 def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
     cluster = PolledCluster()
     cluster.change("a", took_ms=700)

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.cluster.health.silence import due_for_retry
 from helios_desktop.core.model.health import ClusterHealth, Health, Reachability, Writes
 from helios_desktop.core.model.observation import (
     Cause,
@@ -53,6 +54,15 @@ class Plain(FoldDriver):
             seen.append(self.state.health)
         return seen
 
+    def write(self, *counts: int) -> list[ClusterHealth]:
+        """Commit so many entries before each of the next statuses, and then none. Return the health of each second."""
+        seen = []
+        for count in counts:
+            self.writes = count
+            seen += self.run(5)
+        self.writes = 0
+        return seen
+
     def report_uptime(self, node: str, seconds: int) -> None:
         """Send an `uptime` message."""
         self.frame(_address(node), "uptime", {"current_uptime": f"{seconds}s"}, timestamp=format_timestamp(self.now_ns))
@@ -73,6 +83,18 @@ class Plain(FoldDriver):
             self.phase(_address(node), Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
             change = ConnectionChange(Phase.BACKOFF, cause, attempt=2, diagnosis=diagnosis)
             self.see(connection_observation(_address(node), 1, self.now_ns, change))
+
+    def reconnect(self, nodes: Collection[str]) -> None:
+        """Open the connections again, and send a status on each."""
+        for node in nodes:
+            self.silent.discard(node)
+            self.live(_address(node))
+            self.report(node)
+
+    def elect(self, leader: str, term: int) -> None:
+        """Let the next statuses show a new leader."""
+        for node in self.nodes:
+            self.own[node] = {"state": "Leader" if node == leader else "Follower", "term": term, "leader": leader}
 
     def alerts(self) -> list[tuple[int, str]]:
         """Return the second of the run and the level of each notification."""
@@ -117,7 +139,22 @@ def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -
     cluster = Plain()
     cluster.fail(THREE[:2], cause)
     assert {health.level for health in cluster.run(40)} == {Health.UNKNOWN}
+    assert not any("arrive late" in reason.text for reason in cluster.state.health.reasons)
     assert not cluster.state.open_incidents
+
+
+def test_silent_member_is_not_back_because_the_monitor_naps_or_loses_its_network() -> None:
+    cluster = Plain()
+    cluster.fail(["node2"], Cause.TIMEOUT)
+    cluster.run(16)
+    cluster.now_ns += 3 * NS
+    assert all(health.members["node2"].is_lost for health in cluster.run(10))
+    cluster.fail(THREE, Cause.TIMEOUT)
+    cluster.run(50)
+    cluster.reconnect(["node1", "node3"])
+    cluster.run(9)
+    (incident,) = cluster.state.open_incidents
+    assert [(fault.node, fault.until_ns) for fault in incident.faults] == [("node2", None)]
 
 
 def test_member_that_refuses_the_login_responds_again() -> None:
@@ -161,6 +198,35 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
     assert cluster.run(10)[-1].level is Health.DEGRADED
 
 
+@pytest.mark.parametrize(
+    ("silent", "headline"), [(FIVE[3:], "3 of 5 nodes take no part"), (FIVE[2:], "3 of 5 nodes do not respond")]
+)
+def test_headline_counts_a_member_without_a_leader_if_the_quorum_depends_on_it(
+    silent: tuple[str, ...], headline: str
+) -> None:
+    cluster = Plain(FIVE, writes=0)
+    cluster.fail(silent)
+    cluster.own["node2"] = {"leader": ""}
+    assert cluster.run(30)[-1].headline == headline
+
+
+def test_election_shows_for_a_moment_that_a_silent_majority_still_votes() -> None:
+    cluster = Plain(writes=0)
+    cluster.fail(["node1", "node3"])
+    cluster.run(20)
+    cluster.elect("node2", 2)
+    seen = cluster.run(15)
+    assert ["probably stopped" in seen[second].writes_text for second in (3, 14)] == [False, True]
+
+
+def test_usual_pause_is_no_good_news_while_a_majority_is_silent() -> None:
+    cluster = Plain(FIVE)
+    cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
+    cluster.write(1, 0, 0, 0, 1)
+    cluster.fail(FIVE[2:])
+    assert cluster.run(10)[-1].writes is Writes.UNKNOWN
+
+
 def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
     cluster = Plain(writes=0)
     cluster.fail(THREE[1:])
@@ -198,9 +264,7 @@ def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
     cluster.fail(THREE[1:], cause)
     cluster.run(180)
     for node, uptime_s in zip(THREE[1:], uptimes_s, strict=True):
-        cluster.silent.remove(node)
-        cluster.live(_address(node))
-        cluster.report(node)
+        cluster.reconnect([node])
         cluster.report_uptime(node, uptime_s)
     cluster.run(90)
     assert not cluster.state.outages
@@ -233,6 +297,50 @@ def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> N
     assert (driver.state.health.headline, driver.state.health.leader) == ("2 of 3 nodes do not respond", None)
 
 
+def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -> None:
+    driver = FoldDriver("node1:8080")
+    for name in ("node2:8080", "node3:8080"):
+        failed_ns = driver.now_ns
+        driver.phase(name, Phase.BACKOFF, Cause.REFUSED, 1)
+        for _status in range(4):
+            driver.status("node1:8080", "Leader", node="node1")
+            driver.wait(5)
+    assert [outage.began_ns[1] for outage in driver.state.outages] == [failed_ns]
+    assert driver.state.health.members["node3"].since_ns == failed_ns
+
+
+def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> None:
+    cluster = Plain()
+    cluster.silent.add("node2")
+    assert not cluster.run(3)[-1].members["node2"].is_lost
+    cluster.report("node3")
+    status = cluster.observations[-1]
+    member = cluster.run(1)[-1].members["node2"]
+    assert (member.reachability, member.reason and member.reason.evidence) == (Reachability.UNREACHABLE, status)
+
+
+def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> None:
+    driver = FoldDriver("node1:8080")
+    driver.phase("other:8080", Phase.BACKOFF, Cause.REFUSED, 1)
+    for _status in range(4):
+        driver.status("node1:8080", "Leader", node="node1")
+        driver.wait(5)
+    assert not any(member.is_lost for member in driver.state.health.members.values())
+
+
+def test_gateway_that_does_not_answer_is_retried_once_per_status_period_while_others_report() -> None:
+    cluster = Plain()
+    cluster.fail(["node2"])
+    cluster.fail(["node3"], Cause.BAD_CREDENTIALS)  # more attempts could lock the account
+    cluster.run(3)
+    assert due_for_retry(cluster.state) == []
+    cluster.run(2)
+    assert due_for_retry(cluster.state) == [_address("node2")]
+    cluster.fail(["node1"])
+    cluster.run(15)
+    assert due_for_retry(cluster.state) == []
+
+
 def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> None:
     driver = FoldDriver(*THREE)
     driver.beat_with_contacts()
@@ -246,6 +354,51 @@ def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_
     cluster = Plain()
     cluster.writes = 0
     assert {(health.level, health.writes) for health in cluster.run(20)} == {(Health.HEALTHY, Writes.IDLE)}
+
+
+@pytest.mark.parametrize(
+    ("counts", "quiet_s", "writes"),
+    [
+        pytest.param((50, 0, 0, 50, 50, 0, 0, 50), 25, Writes.WORKING, id="bursts"),
+        pytest.param((2, 2, 2, 2), 14, Writes.WORKING, id="few writes"),
+        pytest.param((50, 0, 50, 50, 50, 50), 9, Writes.WORKING, id="busy, but has paused before"),
+        pytest.param((1, 0, 0, 0, 1), 10, Writes.IDLE, id="one pause is not usual"),
+    ],
+)
+def test_writes_work_during_a_pause_only_if_it_is_usual(counts: tuple[int, ...], quiet_s: int, writes: Writes) -> None:
+    cluster = Plain(writes=0)
+    cluster.write(*counts)
+    assert cluster.run(quiet_s - 5)[-1].writes is writes
+
+
+def test_outage_is_no_usual_pause_of_the_clients() -> None:
+    cluster = Plain()
+    cluster.fail(THREE[1:])
+    cluster.write(0, 0, 0, 0)
+    cluster.writes = 50
+    cluster.run(5)
+    cluster.reconnect(THREE[1:])
+    assert cluster.write(50, 0)[-1].writes is Writes.IDLE
+
+
+def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> None:
+    cluster = Plain()
+    cluster.own["node2"] = {"commit_index": cluster.commit}
+    cluster.run(20)
+    cluster.report("node2")  # just before the others
+    cluster.tick()
+    assert cluster.state.health.writes is Writes.WORKING
+
+
+def test_idle_time_counts_from_the_last_write_or_else_from_the_start() -> None:
+    cluster = Plain(writes=0)
+    assert cluster.state.health.writes_text == "No writes for 30\N{NO-BREAK SPACE}s."
+    assert cluster.write(1, 0, 0, 0)[-1].writes_text == "No writes for 20\N{NO-BREAK SPACE}s."
+
+
+def test_idle_time_is_not_claimed_without_a_commit_index() -> None:
+    cluster = Plain(spell=lambda data: data.update(commit_index=None, last_applied=None))
+    assert "No writes for" not in cluster.state.health.writes_text
 
 
 def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None:
@@ -273,6 +426,83 @@ def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str
     assert {health.headline for health in cluster.run(90)[12:]} == {headline}
     cluster.own["node2"] = {}
     assert cluster.run(5)[-1].level is Health.HEALTHY
+
+
+@pytest.mark.parametrize(
+    ("own", "why"), [({"leader": ""}, "node2 has no leader"), ({"leader": "node3"}, "node2 is still cut off")]
+)
+def test_partition_lasts_until_the_member_names_the_leader(own: dict[str, Any], why: str) -> None:
+    cluster = Plain()
+    cluster.own["node2"] = {"commit_index": cluster.commit}
+    cluster.run(20)
+    cluster.own["node2"] = own
+    assert {health.members["node2"].reachability for health in cluster.run(20)} == {Reachability.PARTITIONED}
+    assert any(why in reason.text for reason in cluster.state.health.reasons)
+
+
+@pytest.mark.parametrize("own", [{"leader": ""}, {"commit_index": 400}])
+def test_one_status_without_the_leader_or_its_last_commits_is_no_partition(own: dict[str, Any]) -> None:
+    cluster = Plain()
+    cluster.own["node2"] = own
+    seen = cluster.run(5)
+    cluster.own["node2"] = {}
+    assert not any(health.members["node2"].is_lost for health in seen + cluster.run(5))
+
+
+def test_leader_whose_login_has_expired_is_believed_in_an_idle_cluster() -> None:
+    cluster = Plain(writes=0)
+    cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
+    assert {health.leader for health in cluster.run(20)} == {"node1"}
+
+
+def test_silent_leader_is_believed_only_while_commits_continue() -> None:
+    cluster = Plain()
+    cluster.fail(["node1"])
+    health = cluster.run(20)[-1]
+    assert (health.leader, health.members["node1"].role) == ("node1", Role.LEADER)
+    cluster.writes = 0
+    health = cluster.run(10)[-1]
+    assert (health.leader, health.members["node1"].role) == (None, Role.UNKNOWN)
+
+
+@pytest.mark.parametrize(("before", "pause"), [((1, 0, 0, 1), (0, 0)), ((2, 2, 2, 2), (0,))])
+def test_silent_leader_is_believed_between_rare_writes(before: tuple[int, ...], pause: tuple[int, ...]) -> None:
+    cluster = Plain()
+    cluster.fail(["node1"])
+    cluster.write(*before)
+    assert {health.leader for health in cluster.write(*pause, 1)} == {"node1"}
+
+
+def test_leader_that_has_stepped_down_is_not_named_again_when_its_login_expires() -> None:
+    cluster = Plain(writes=0)
+    cluster.own["node1"] = {"state": "Follower", "leader": ""}
+    cluster.run(1)
+    cluster.phase(_address("node1"), Phase.BACKOFF, Cause.LOGIN_EXPIRED, 1)
+    assert cluster.run(2)[-1].leader is None
+
+
+def test_follower_that_reports_no_term_can_name_the_leader() -> None:
+    driver = FoldDriver("node2")
+    driver.frame("node2", "status", {"node_id": "node2", "state": "Follower", "leader": "node1", "peers": THREE})
+    driver.wait(1)
+    assert (driver.state.health.leader, driver.state.health.term) == ("node1", None)
+
+
+def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due() -> None:
+    cluster = Plain(writes=0)
+    cluster.fail(["node2"])
+    cluster.run(20)
+    cluster.elect("node2", 2)
+    seen = cluster.run(20)
+    assert (seen[2].leader, seen[-1].leader) == ("node2", None)
+
+
+def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early() -> None:
+    cluster = Plain(writes=0)
+    cluster.own["node2"] = {"leader": ""}
+    cluster.run(4)
+    cluster.report("node2")
+    assert cluster.run(1)[-1].headline == "node2 is partitioned"
 
 
 def test_follower_that_learns_each_commit_with_the_next_entry_takes_part() -> None:
@@ -343,6 +573,33 @@ def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
     for node, uptime in (("node2", "3h"), ("node3", "2h")):
         cluster.frame(_address(node), "uptime", {"current_uptime": uptime})
     assert cluster.run(2)[-1].headline == "Two members claim the id node2"
+
+
+def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_first() -> None:
+    cluster = Plain()
+    cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
+    cluster.run(6)
+    cluster.own["node2"] = {"state": "Candidate", "term": 2, "leader": ""}
+    cluster.report("node2")
+    assert not any("claim the id" in health.text for health in cluster.run(3))
+
+
+@pytest.mark.parametrize("third", ["node3", "node2"])
+def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> None:
+    cluster = Plain()
+    cluster.own["node3"] = {"node_id": third}
+    cluster.own["node2"] = {"peers": [*THREE, "node2"]}
+    assert cluster.run(7)[-1].headline == "Two members claim the id node2"
+
+
+@pytest.mark.parametrize("uptimes_s", [(7_200, 7_195), (7_200, 1)], ids=["rounded", "just restarted"])
+def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ(uptimes_s: tuple[int, int]) -> None:
+    cluster = Plain()
+    cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
+    cluster.run(5)
+    for node, uptime_s in zip(THREE[1:], uptimes_s, strict=True):
+        cluster.report_uptime(node, uptime_s)
+    assert not any("claim the id" in health.text for health in cluster.run(5))
 
 
 def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() -> None:

@@ -232,3 +232,12 @@ def test_commits_from_before_terms_began_again_do_not_make_the_new_leader_partit
         driver.real_status("node1", "Leader", 1, 1)
         driver.tick()
         assert not driver.state.health.members["node1"].is_lost
+
+
+def test_follower_whose_gateway_falls_silent_at_an_election_is_no_replaced_leader() -> None:
+    driver = FoldDriver(*THREE)
+    driver.beat_with_contacts()
+    for _status in range(3):
+        driver.wait(5)
+        driver.beat("node2", 2, but=("node3",))
+    assert driver.state.health.members["node3"].reachability is Reachability.UNKNOWN

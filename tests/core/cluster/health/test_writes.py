@@ -149,3 +149,25 @@ def test_leader_that_commits_without_a_majority_is_named_and_its_writes_count() 
         driver.wait(1)
     assert "minority_commits" in {finding.cause for finding in driver.state.health.findings}
     assert driver.state.health.writes is Writes.WORKING
+
+
+def test_stall_is_not_over_as_soon_as_its_clients_give_up() -> None:
+    cluster = PolledCluster()
+    cluster.load.per_second = 0
+    cluster.change("abc", pending=20)
+    cluster.run(12)
+    verdicts = [cluster.state.health.writes]
+    cluster.change("abc", pending=0)
+    for _second in range(15):
+        cluster.run(1)
+        verdicts.append(cluster.state.health.writes)
+    assert [writes for writes, _same in groupby(verdicts)] == [Writes.STOPPED, Writes.UNKNOWN, Writes.IDLE]
+
+
+def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched() -> None:
+    driver = FoldDriver("node1", "node2")
+    for role, term in [("Leader", 1)] * 2 + [("Follower", 2)] * 4:
+        driver.real_status("node1", role, term)
+        driver.real_status("node2", term=term)
+        driver.wait(5)
+    assert (driver.state.health.leader, driver.state.health.writes) == (None, Writes.IDLE)

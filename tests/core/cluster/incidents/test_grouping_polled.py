@@ -158,3 +158,36 @@ def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int)
     (event,) = (event for event in cluster.events if event.type == "node_unreachable")
     assert incident.is_begin_seen == bool(calm_s) == (incident.writes_text == "Writes continued.")
     assert cluster.state.health.members["c"].took_part_ns == event.after_ns == (incident.since_ns if calm_s else None)
+
+
+def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
+    cluster = PolledCluster()
+    cluster.change("b", is_defragmenting=True)
+    cluster.run(8)
+    assert [incident.is_planned for incident in cluster.incidents] == [True]
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(12)
+    assert [incident.is_planned for incident in cluster.incidents] == [False]
+
+
+def test_member_that_is_lost_during_a_long_outage_does_not_explain_it() -> None:
+    cluster = PolledCluster()
+    cluster.load.per_second = 0
+    cluster.change("abc", leader="")
+    cluster.run(40)
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(15)
+    assert cluster.findings == [("no_leader", "", False), ("stopped", "c", False)]
+
+
+def test_member_that_is_partitioned_and_then_stopped_has_one_fault_after_the_other() -> None:
+    cluster = PolledCluster()
+    cluster.change("c", leader="", cut="ab", commits=False)
+    cluster.run(25)
+    stopped_ns = cluster.now_ns
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(10)
+    (incident,) = cluster.incidents
+    first, second = incident.faults
+    assert (first.cause, second.cause, first.until_ns) == ("partitioned", "stopped", second.since_ns)
+    assert abs(second.since_ns - stopped_ns) <= 2 * NS

@@ -1,0 +1,270 @@
+"""When an outage began and how long it lasted, and what uptimes prove afterwards.
+
+Times are seconds of the run. `Plain` has run for 30 s, with a status every 5 s.
+"""
+
+from collections.abc import Collection, Mapping
+
+import pytest
+
+from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.core.cluster.health.test_plain_servers import FIVE, Plain
+from tests.support.fold_driver import NS, START_S, THREE
+from tests.support.polled_cluster import PolledCluster
+
+
+def running_for_a_day(nodes: tuple[str, ...] = THREE, writes: int = 50) -> Plain:
+    """Return a cluster whose uptimes are known, and which commits nothing from now on."""
+    cluster = Plain(nodes, writes=writes)
+    for node in nodes:
+        cluster.report_uptime(node, 86_400)
+    cluster.writes = 0
+    return cluster
+
+
+def come_back(cluster: Plain, nodes: Collection[str], uptime_s: int = 1) -> None:
+    cluster.reconnect(nodes)
+    for node in nodes:
+        cluster.report_uptime(node, uptime_s)
+
+
+def seconds(outage: Outage) -> Mapping[str, float]:
+    times_ns = {"earliest": outage.began_ns[0], "latest": outage.began_ns[1], "lasted": outage.lasted_ns}
+    return {name: (at_ns - START_S * NS) / NS for name, at_ns in times_ns.items()}
+
+
+def assert_is_proved(outage: Outage, since_s: int, until_s: int) -> None:
+    """Check that the outage has ended, has the true times to within about two statuses, and is not overstated."""
+    times = seconds(outage)
+    assert (outage.is_proved, outage.verb, outage.is_begin_seen) == (True, "stopped", True)
+    assert since_s - 11 <= times["earliest"] <= since_s <= times["latest"] <= since_s + 10
+    assert until_s - 10 <= times["lasted"] <= until_s
+    assert (outage.ended_ns or 0) >= (START_S + until_s) * NS
+
+
+def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(["node2"])
+    cluster.run(20)
+    cluster.fail(["node3"])
+    cluster.run(20)
+    (outage,) = cluster.state.outages
+    assert (outage.verb, outage.is_lasting, outage.is_begin_seen) == ("probably stopped", True, True)
+    assert (seconds(outage)["earliest"], seconds(outage)["latest"]) == (45, 50)
+
+
+@pytest.mark.parametrize("down", [THREE[1:], THREE])
+def test_each_restart_of_a_majority_proves_an_outage_of_its_own(down: tuple[str, ...]) -> None:
+    cluster = running_for_a_day(writes=0)
+    for _restart in range(2):
+        cluster.fail(down)
+        cluster.run(30)
+        come_back(cluster, down)
+        cluster.run(20)
+    first, second = cluster.state.outages
+    assert_is_proved(first, 30, 59)
+    assert_is_proved(second, 80, 109)
+    incidents = {event.body.key: event.body for event in cluster.events if isinstance(event.body, Incident)}
+    assert [outage for incident in incidents.values() for outage in incident.outages] == [first, second]
+
+
+def test_restarts_prove_an_outage_although_their_uptimes_arrive_after_the_next_commits() -> None:
+    cluster = running_for_a_day()
+    cluster.writes = 50
+    cluster.run(30)
+    cluster.writes = 0
+    cluster.fail(THREE[1:])
+    cluster.run(30)
+    cluster.reconnect(THREE[1:])
+    cluster.writes = 50
+    cluster.run(15)
+    assert [outage.verb for outage in cluster.state.outages] == ["probably stopped"]
+    for node in THREE[1:]:
+        cluster.report_uptime(node, 16)
+    cluster.run(2)
+    (outage,) = cluster.state.outages
+    assert_is_proved(outage, 55, 89)
+
+
+def test_restarts_one_after_another_prove_no_outage() -> None:
+    cluster = running_for_a_day(writes=0)
+    for node in THREE[1:]:
+        cluster.fail([node])
+        cluster.run(20)
+        come_back(cluster, [node])
+    cluster.run(10)
+    assert not cluster.state.outages
+
+
+def test_restarts_of_a_minority_prove_no_outage() -> None:
+    cluster = running_for_a_day(FIVE, writes=0)
+    cluster.fail(FIVE[3:])
+    cluster.run(20)
+    come_back(cluster, FIVE[3:])
+    cluster.run(10)
+    assert not cluster.state.outages
+
+
+def test_restart_of_a_voter_together_with_a_learner_proves_no_outage() -> None:
+    cluster = PolledCluster(4, calm_s=0)
+    cluster.load.per_second = 0
+    cluster.change("d", is_learner=True)
+    cluster.run(10)
+    for name in "cd":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(10)
+    cluster.change("cd", started_s=20)
+    for name in "cd":
+        cluster.connect(name)
+    cluster.run(5)
+    assert not cluster.state.outages
+
+
+def test_proved_outage_includes_the_time_without_a_leader_after_the_restarts() -> None:
+    cluster = PolledCluster()
+    cluster.load.per_second = 0
+    cluster.change("a", leader="")
+    for name in "bc":
+        cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(30)
+    cluster.change("bc", started_s=28)
+    cluster.change("abc", leader="a", term=3)
+    cluster.load.per_second = 5
+    cluster.run(2)
+    for name in "bc":
+        cluster.connect(name)
+    cluster.run(5)
+    (outage,) = cluster.state.outages
+    assert outage.is_proved
+    assert 28 * NS <= outage.shortest_ns <= 31 * NS
+
+
+def test_restarts_long_before_the_monitor_gets_its_network_back_prove_no_outage() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.run(2)
+    cluster.report("node1")
+    cluster.fail(THREE, Cause.TIMEOUT)
+    cluster.run(60)
+    come_back(cluster, THREE, uptime_s=30)
+    cluster.run(10)
+    assert not cluster.state.outages
+
+
+def test_outage_stays_probable_if_restarts_explain_only_its_beginning() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE[1:])
+    cluster.run(60)
+    come_back(cluster, THREE[1:], uptime_s=40)
+    cluster.run(10)
+    (outage,) = cluster.state.outages
+    assert outage.verb == "probably stopped"
+    assert outage.shortest_ns >= 50 * NS
+
+
+def test_time_in_which_only_the_gateways_may_have_been_down_is_not_proved() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE[1:])
+    cluster.run(40)
+    come_back(cluster, THREE[1:], uptime_s=12)
+    cluster.run(10)
+    (outage,) = cluster.state.outages
+    assert_is_proved(outage, 30, 58)
+
+
+def test_restarts_while_the_monitor_sleeps_prove_only_the_outage_that_it_saw() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE[1:])
+    cluster.run(30)
+    cluster.now_ns += 60 * NS
+    cluster.tick()
+    come_back(cluster, THREE[1:])
+    cluster.run(10)
+    (outage,) = cluster.state.outages
+    assert_is_proved(outage, 30, 60)
+
+
+def test_restarts_while_the_monitor_sleeps_do_not_prove_an_earlier_outage() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE[1:])
+    cluster.run(20)
+    cluster.reconnect(THREE[1:])
+    cluster.run(20)
+    cluster.now_ns += 60 * NS
+    cluster.tick()
+    come_back(cluster, THREE[1:])
+    cluster.run(10)
+    assert [outage.verb for outage in cluster.state.outages] == ["probably stopped"]
+
+
+@pytest.mark.parametrize("is_uptime_late", [False, True])
+def test_restart_of_all_members_and_the_failing_election_after_it_are_one_outage(*, is_uptime_late: bool) -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE)
+    cluster.run(30)
+    cluster.own = {node: {"state": "Candidate", "term": 2, "leader": ""} for node in THREE}
+    if is_uptime_late:
+        cluster.reconnect(THREE)
+    else:
+        come_back(cluster, THREE)
+    cluster.run(30)
+    cluster.elect("node1", 3)
+    cluster.run(10)
+    for node in THREE:
+        cluster.report_uptime(node, 41)
+    cluster.run(2)
+    (outage,) = cluster.state.outages
+    assert_is_proved(outage, 28, 88)
+    assert [incident.outages for incident in cluster.state.open_incidents] == [(outage,)]
+
+
+def test_outage_that_late_uptimes_prove_is_listed_before_a_later_election() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE)
+    cluster.run(30)
+    cluster.reconnect(THREE)
+    cluster.run(40)
+    cluster.elect("node2", 2)
+    cluster.run(10)
+    (election,) = cluster.state.outages
+    for node in THREE:
+        cluster.report_uptime(node, 51)
+    cluster.run(2)
+    restart, later = cluster.state.outages
+    assert_is_proved(restart, 30, 59)
+    assert later == election
+
+
+def test_late_uptimes_prove_an_outage_of_an_incident_that_has_a_later_one() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE[1:])
+    cluster.run(20)
+    cluster.reconnect(THREE[1:])
+    cluster.run(15)
+    cluster.elect("node2", 2)
+    cluster.run(5)
+    for node in THREE[1:]:
+        cluster.report_uptime(node, 21)
+    cluster.run(2)
+    (incident,) = cluster.state.open_incidents
+    restart, _election = incident.outages
+    assert_is_proved(restart, 30, 49)
+
+
+def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> None:
+    cluster = Plain(FIVE, writes=0)
+    cluster.elect("node2", 2)
+    cluster.run(10)
+    (outage,) = cluster.state.outages
+    # At 25 s they still named node1, as they would until their election timeout.
+    assert 15 <= seconds(outage)["earliest"] <= 20
+    assert (outage.is_begin_seen, outage.shortest_ns) == (True, 0)
+
+
+def test_pushed_roles_do_not_show_that_writes_ended_with_the_last_status() -> None:
+    cluster = Plain()
+    cluster.run(4)
+    for node in THREE:
+        cluster.frame(f"{node}:8080", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
+    (outage,) = cluster.state.outages
+    assert (seconds(outage)["latest"], outage.shortest_ns) == (34, 0)
