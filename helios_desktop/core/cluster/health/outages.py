@@ -238,7 +238,7 @@ def _downtimes(evidence: Evidence) -> dict[str, Outage]:
             continue
         until_ns = started.value - NS  # an uptime has whole seconds
         opened_ns = evidence.observers[change.node].connection.opened_ns or 0
-        blind = (span for span in state.blind_spans[-20:] if 0 <= span.since_ns - change.after_ns <= margin_ns)
+        blind = (span for span in state.blind_spans[-20:] if span.since_ns <= change.after_ns + margin_ns)
         if has_slept(state, change.after_ns):
             # It is only known to have been down while an outage was seen.
             if state.outages and (seen := state.outages[-1]).lasted_ns > change.after_ns:

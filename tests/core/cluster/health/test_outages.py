@@ -87,6 +87,20 @@ def test_restarts_prove_an_outage_although_their_uptimes_arrive_after_the_next_c
     assert_is_proved(outage, 55, 89)
 
 
+@pytest.mark.parametrize("uptime_after_s", range(5))
+def test_restarts_while_the_monitor_was_cut_off_prove_no_outage(uptime_after_s: int) -> None:
+    """The nodes had run for a while when the monitor saw them again, so their start did not end the silence."""
+    cluster = running_for_a_day(writes=0)
+    cluster.run(uptime_after_s)
+    for node in THREE:
+        cluster.report_uptime(node, 86_400 + uptime_after_s)
+    cluster.fail(THREE, Cause.TIMEOUT)
+    cluster.run(600)
+    come_back(cluster, THREE, uptime_s=30)
+    cluster.run(10)
+    assert not cluster.state.outages
+
+
 def test_restarts_one_after_another_prove_no_outage() -> None:
     cluster = running_for_a_day(writes=0)
     for node in THREE[1:]:
