@@ -27,13 +27,12 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
-from tests.support.recordings import NODES, open_recorder, written
+from tests.support.recordings import NODES, open_recorder, replay_of_copy, written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
@@ -104,8 +103,7 @@ class Visit:
             case "incident":
                 navigator.open_incident(next(e.body for _, e in events if isinstance(e.body, Incident)))
             case "file":
-                assert monitor.recording_path is not None
-                navigator.open_file(await open_replay(monitor.recording_path, monitor.config))
+                navigator.open_file(await replay_of_copy(monitor))
             case "clusters":
                 navigator.toggle_all_clusters()
         (QApplication.focusWidget() or window).clearFocus()

@@ -20,8 +20,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.graphs.driver import drawn
 from tests.qt.user import choose_action, click, opened, press
 from tests.qt.window.steps import arrived, click_event
-from tests.support.fakes import NS, FakeCluster, FakeDemo, FakeHost, SpyMonitor, show
-from tests.support.recordings import events_of, written
+from tests.support.fakes import NS, FakeCluster, FakeDemo, FakeHost, SpyMonitor, open_cluster, show
+from tests.support.recordings import events_of, go_on, written
 from tests.support.waiting import until
 
 
@@ -174,6 +174,17 @@ async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster
     await until(is_open)
     await navigator.shut_down()
     assert not is_open()
+
+
+async def test_what_has_just_happened_can_be_selected_before_it_is_saved(fake: FakeCluster) -> None:
+    navigator = Navigator()
+    navigator.show(open_cluster(fake.monitor))
+    go_on(fake, 4, leader="node3", term=6)
+    navigator.select_time(fake.now_ns - NS)
+    await until(lambda: navigator.selected and navigator.selected.state)
+    selected = navigator.selected
+    await navigator.shut_down()
+    assert (selected and selected.state and selected.state.health.leader) == "node3"
 
 
 # Moving

@@ -233,6 +233,7 @@ def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | Non
     """Show a replay as a file, or anything else as the only open cluster."""
     if isinstance(source, Replay):
         view.navigator.open_file(source)
+        assert view.replay is source, "the live cluster's own journal is not shown as a file"
     elif source is None:
         view.navigator.follow_clusters(())
         view.navigator.go_live()

@@ -11,7 +11,6 @@ import pytest
 from PySide6.QtWidgets import QApplication, QLabel
 
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
@@ -20,7 +19,7 @@ from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.qt.user import choose_action
 from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, FakeCluster, add_to_fleet, open_cluster
-from tests.support.recordings import journal, written
+from tests.support.recordings import journal, replay_of_copy
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -113,10 +112,9 @@ async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
 
 async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> None:
     fake = await journal(tmp_path / "demo.journal")
-    path = await written(fake)
     window, host = driver.host.window, driver.host
     host.window.view.navigator.show(driver.open(fake))
-    window.view.navigator.open_file(await open_replay(path, fake.monitor.config))
+    window.view.navigator.open_file(await replay_of_copy(fake.monitor))
     for before_s, leader in (25, "node1"), (10, "node2"):
         window.view.navigator.select_time(fake.now_ns - before_s * NS)
         await arrived(window)

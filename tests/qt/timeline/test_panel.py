@@ -11,7 +11,6 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
@@ -21,7 +20,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.window.steps import loaded
 from tests.support.fakes import NS, FakeCluster, show
-from tests.support.recordings import elect, go_on, written
+from tests.support.recordings import elect, go_on, replay_of_copy, written
 from tests.support.waiting import until
 
 
@@ -156,8 +155,7 @@ async def test_rows_of_a_recording_of_two_days_have_a_heading(past: WindowDriver
     past.fake.now_s += 2 * 3_600
     await past.errors(["the next day"])
     await written(past.fake)
-    assert monitor.recording_path is not None
-    past.window.view.navigator.open_file(await open_replay(monitor.recording_path, monitor.config))
+    past.window.view.navigator.open_file(await replay_of_copy(monitor))
     await past.settle()
     await past.chip(RowKind.ELECTIONS)
     assert past.texts[0] == "14 Nov"

@@ -232,18 +232,6 @@ async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainW
     assert window.panels.side.is_open("why")
 
 
-async def test_what_has_just_happened_can_be_selected_before_it_is_saved(
-    window: MainWindow, minute: FakeCluster
-) -> None:
-    for commit in (800, 900):
-        minute.wait(1)
-        for node in NODES:
-            minute.status(node, commit=commit)
-    window.view.navigator.select_time(minute.now_ns - NS)
-    await arrived(window)
-    assert seen(window)[2] == "800"
-
-
 async def test_pause_and_a_time_in_the_future_select_the_present(window: MainWindow, minute: FakeCluster) -> None:
     minute.now_s += 1  # without a message
     click(window.panels.header.pause)
@@ -258,7 +246,7 @@ async def test_other_cluster_has_nothing_of_the_past_of_the_first(window: MainWi
     await arrived(window)
     click_time(window, START_S + 30)
     show(window.view, recorded.monitor)
-    assert not window.view.periods
+    assert window.view.periods is None
     await loaded(window)
     assert window.view.is_present
     window.view.navigator.select_time(recorded.now_ns - NS)
