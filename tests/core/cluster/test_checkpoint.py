@@ -1,6 +1,10 @@
 """A state and its series are restored from a checkpoint, and continue as they would have done."""
 
+import json
+import lzma
+import sqlite3
 import zlib
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -26,6 +30,8 @@ from helios_desktop.core.model.event import Event
 from tests.core.cluster.captures import BEGIN_NS, CAPTURES, seen
 from tests.core.journal.life import without_completed
 from tests.support.examples import examples
+from tests.support.files import FIXTURES
+from tests.support.fold_driver import three_live
 
 
 def reported(events: tuple[Event, ...]) -> list[Event]:
@@ -134,3 +140,21 @@ def test_invalid_checkpoint_is_rejected(broken: bytes) -> None:
 def test_invalid_samples_are_rejected(broken: bytes) -> None:
     with pytest.raises(SamplesError):
         restore_series([broken])
+
+
+def test_checkpoint_of_0_2_0_is_restored(tmp_path: Path) -> None:
+    path = tmp_path / "helios.helios"
+    path.write_bytes(lzma.decompress((FIXTURES / "releases/0.2.0/helios.helios.xz").read_bytes()))
+    with closing(sqlite3.connect(path)) as connection:
+        (stored,) = connection.execute("SELECT state FROM checkpoint ORDER BY seq DESC").fetchone()
+    old = json.loads(zlib.decompress(stored))["observers"]
+    phases = {name: observer.connection.phase.value for name, observer in restore(stored).observers.items()}
+    assert phases == {name: observer["phase"] for name, observer in old.items()} != {}
+
+
+def test_older_checkpoint_has_peer_reports_if_only_the_leader_sent_them() -> None:
+    driver = three_live()
+    driver.beat_with_contacts()
+    old = json.loads(zlib.decompress(store(driver.state)))
+    del old["has_peer_reports"]
+    assert restore(zlib.compress(json.dumps(old).encode())).has_peer_reports

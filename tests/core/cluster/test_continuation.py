@@ -68,3 +68,21 @@ def test_simulation_is_not_compared_with_a_real_cluster(driver: FoldDriver) -> N
         driver.wait(1)
     assert driver.state.is_simulated
     assert not {"unknown_members", "cluster_reset"} & {event.type for event in driver.events}
+
+
+def test_stray_gateway_counts_as_having_responded(driver: FoldDriver) -> None:
+    report(driver, "ab", OTHERS)
+    assert report(driver, "c", ("test1", "test2", "test3")) == ["unknown_members"]
+
+
+def test_new_member_that_lists_no_peers_is_no_other_cluster(driver: FoldDriver) -> None:
+    for _period in range(3):
+        driver.frame("a", "status", {"node_id": "node4", "state": "Leader", "term": 6})
+        driver.wait(5)
+    assert report(driver, "") == []
+
+
+def test_term_of_the_last_run_is_kept_until_a_status_has_a_term(driver: FoldDriver) -> None:
+    driver.frame("a", "status", {"node_id": "node1", "state": "Leader", "peers": THREE[1:]})
+    driver.wait(1)
+    assert [report(driver, "abc", term=2) for _second in range(7)][-1] == ["cluster_reset"]

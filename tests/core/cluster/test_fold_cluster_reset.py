@@ -1,5 +1,6 @@
 """A cluster that is set up again behind the same address inherits nothing from the old one."""
 
+from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.rest import RestCall
 from tests.support.fold_driver import STOPPED, THREE, FoldDriver, latency, peer, real_data, three_live, types
@@ -21,6 +22,7 @@ def test_cluster_reset_starts_with_the_new_term() -> None:
     driver.live("node1")
     events = driver.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
     assert types(events) == ["state_change", "cluster_reset", "leader_lost"]
+    assert summary(events[-2]).endswith("the term fell from 7 to 1, and the commit index from 5000 to 0")
     assert (driver.state.term, driver.state.health.leader, list(driver.state.nodes)) == (1, None, ["node1", "node2"])
     assert driver.commit_index == 0
     assert (driver.state.health.leader_since_ns, driver.state.leaderships[0].until_ns) == (None, driver.now_ns)
@@ -141,3 +143,12 @@ def test_a_restarted_demo_gateway_serves_another_cluster() -> None:
     assert set(events) <= {"status", "gap", "leader_change"}
     assert (list(driver.state.nodes), driver.commit_index) == (list(THREE), 12)
     assert not driver.state.open_incidents
+
+
+def test_cluster_reset_to_term_0_without_indices_names_only_the_terms() -> None:
+    driver = FoldDriver("node1")
+    for term in (7, 0):
+        start_again(driver, "node1")
+        driver.frame("node1", "status", {"node_id": "node1", "state": "Follower", "term": term, "peers": []})
+    (reset,) = (event for event in driver.events if event.type == "cluster_reset")
+    assert summary(reset).endswith("the term fell from 7 to 0")

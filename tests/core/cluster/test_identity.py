@@ -96,3 +96,55 @@ def test_simulation_in_place_of_a_real_cluster_follows_a_row_and_raises_no_alert
     assert driver.state.open_incidents
     assert doubts(driver) == ["simulation_began"] * was_real
     assert bool(find_conditions(driver.state).conditions) is not was_real
+
+
+def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation() -> None:
+    driver = FoldDriver(*"abc")
+    for _period in range(4):
+        for gateway, node in zip("abc", THREE, strict=True):
+            report(driver, gateway, node, THREE, simulated=gateway == "c")
+        driver.wait(5)
+    assert not driver.state.is_simulated
+    assert driver.state.health.headline == "Another cluster responds at c"
+    assert "incident" in [condition.kind for condition in find_conditions(driver.state).conditions]
+
+
+def test_two_stray_gateways_outnumber_the_cluster_only_if_they_belong_together() -> None:
+    driver = FoldDriver(*"abc")
+    for _period in range(2):
+        report(driver, "a", "node1", THREE)
+        report(driver, "b", "default1", ("default1",))
+        report(driver, "c", "test1", ("test1", "test2"))
+        assert (tuple(driver.state.members), doubts(driver)) == (THREE, [])
+        driver.wait(5)
+    report(driver, "b", "test2", ("test1", "test2"))
+    assert (tuple(driver.state.members), doubts(driver)) == (("test1", "test2"), ["unknown_members"])
+
+
+def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
+    driver = FoldDriver(*"abc")
+    report(driver, "a", "node1", THREE)
+    driver.wait(5)
+    report(driver, "b", "default1", ("default1",))
+    report(driver, "b", "test1", ("test1", "test2"))
+    report(driver, "c", "test2", ("test1", "test2"))
+    assert (tuple(driver.state.members), doubts(driver)) == (("test1", "test2"), ["unknown_members"])
+
+
+def test_gateway_that_was_closed_no_longer_decides_which_cluster_this_is() -> None:
+    driver = FoldDriver(*"ab")
+    report(driver, "a", "node1", THREE)
+    driver.phase("a", Phase.CLOSED)
+    report(driver, "b", "default1", ("default1",))
+    assert driver.observer("b").other_cluster is None
+
+
+def test_alerts_return_with_the_real_cluster_after_a_simulation() -> None:
+    driver = FoldDriver("a")
+    driver.phase("down", Phase.BACKOFF, Cause.REFUSED, 1)
+    for is_simulated in (False, True, False):
+        for _period in range(4):
+            report(driver, "a", "node1", THREE, simulated=is_simulated)
+            driver.wait(5)
+        assert bool(find_conditions(driver.state).conditions) is not is_simulated
+    assert doubts(driver)[0] == "simulation_began"

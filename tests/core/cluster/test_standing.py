@@ -13,6 +13,7 @@ from msgspec.structs import asdict, replace
 from helios_desktop.core.cluster import standing
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState, Outdated
+from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -24,6 +25,8 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from tests.support.examples import IS_FUZZING
 from tests.support.files import FIXTURES
+from tests.support.fold_driver import THREE, FoldDriver
+from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES, message_text
 from tests.tools.truth.sequence import SequenceRun, random_setup
 
@@ -105,7 +108,7 @@ def test_calm_cluster_is_rarely_judged(nodes: int, watched: int, writes: int) ->
 
 @pytest.mark.fuzz
 @pytest.mark.parametrize(
-    "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed >= 20)) for seed in range(80 * SCALE)]
+    "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed >= 24)) for seed in range(80 * SCALE)]
 )
 def test_odd_reports_are_judged_at_once(seed: int) -> None:
     rng = random.Random(seed)
@@ -133,3 +136,105 @@ def test_clock_that_is_set_back_is_news() -> None:
         replace(seen, received_ns=seen.received_ns - 100 * NS) if seen.received_ns >= START_NS + 60 * NS else seen
         for seen in plain_cluster(1, 1, 1, 0, 0)
     )
+
+
+def test_routine_message_outdates_only_the_figures() -> None:
+    guide = Guide()
+    guide.run(20)
+    guide.wait(0.1)
+    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    assert guide.state.outdated is Outdated.FIGURES
+
+
+@pytest.mark.parametrize(
+    "commits",
+    [
+        pytest.param([100, 150, 200, 250, *[300] * 12], id="writes end"),
+        pytest.param([100 + min(period // 4, 4) for period in range(28)], id="rare writes end"),
+        pytest.param([100, 150, 200, 250, 300, None, *range(400, 800, 50)], id="one status has no index"),
+        pytest.param([None] * 12, id="no status has an index"),
+    ],
+)
+@pytest.mark.parametrize("watched", [THREE, THREE[1:2]])
+def test_pause_in_the_commits_is_judged_at_once(commits: list[Any], watched: tuple[str, ...]) -> None:
+    driver = FoldDriver(*watched)
+    for commit in commits:
+        driver.beat(commit=commit, but=tuple(set(THREE) - set(watched)))
+        driver.wait(5)
+    share_skipped(driver.observations)
+
+
+@pytest.mark.parametrize("waiting", [{"last_log": 102}, {"applied_index": 98}])
+@pytest.mark.parametrize("node", THREE[:2])
+def test_entries_that_wait_in_an_idle_cluster_are_judged_at_once(waiting: dict[str, int], node: str) -> None:
+    driver = FoldDriver(*THREE)
+    for period in range(16):
+        for member in THREE:
+            indices = dict.fromkeys(("last_log", "commit_index", "applied_index"), 100)
+            indices |= waiting if period > 9 and member == node else {}
+            driver.real_status(member, "Leader" if member == "node1" else "Follower", indices=indices)
+        driver.wait(5)
+    share_skipped(driver.observations)
+
+
+def test_follower_that_only_catches_up_does_not_show_that_writes_work() -> None:
+    driver = FoldDriver(*THREE)
+    for commit in range(100, 500, 50):
+        for node in THREE[1:]:
+            driver.status(node, commit=commit - 2)
+        driver.status("node1", "Leader", commit=commit)
+        driver.wait(5)
+    before = driver.state.health.writes
+    driver.status("node2", commit=450)
+    driver.tick()
+    assert (before, driver.state.health.writes) == (Writes.WORKING, Writes.IDLE)
+
+
+def test_leader_without_a_name_is_judged_as_at_every_tick() -> None:
+    driver = FoldDriver(*THREE[1:])
+    for period in range(18):
+        for node in THREE[1:]:
+            driver.real_status(node, commit=100 + 50 * min(period, 6))
+        driver.wait(5)
+    share_skipped(driver.observations)
+
+
+@pytest.mark.parametrize(
+    "odd",
+    [{"state": "Candidate"}, {"leader": ""}, {"term": 2}, {"members": (*THREE, "node4")}, {"commit": 1}],
+    ids=str,
+)
+@pytest.mark.parametrize("writes", [0, 50])
+def test_one_odd_status_and_the_time_after_it_are_judged(odd: dict[str, Any], writes: int) -> None:
+    driver = FoldDriver(*THREE)
+    for period in range(15):
+        usual: dict[str, Any] = {"commit": 100 + writes * period}
+        if period == 10:
+            driver.status("node3", **usual | odd)
+        driver.beat(commit=usual["commit"])
+        driver.wait(5)
+    share_skipped(driver.observations)
+
+
+@pytest.mark.parametrize("writes", [0, 50])
+def test_statuses_that_keep_pace_are_no_news(writes: int) -> None:
+    driver = FoldDriver(*THREE)
+    for period in range(10):
+        driver.beat(commit=100 + writes * period)
+        driver.wait(5)
+    for node in THREE:
+        state = driver.state
+        driver.status(node, "Leader" if node == "node1" else "Follower", commit=100 + writes * 10)
+        assert standing.after_message(state, state.observers[node], driver.observer(node)).outdated is Outdated.FIGURES
+
+
+def test_node_that_applies_its_few_commits_ever_later_is_judged_at_once() -> None:
+    guide = Guide()
+    guide.run(30)
+    index = guide.data["commit_index"]
+    for period in range(1, 7):
+        guide.frame(
+            GATEWAY, "status", guide.data | {"commit_index": index + 2 * period, "last_applied": index + period}
+        )
+        guide.wait(5)
+    share_skipped(guide.observations)

@@ -1,6 +1,9 @@
 """An address that belongs to another cluster."""
 
+import pytest
+
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
 from tests.support.polled_cluster import PolledCluster
 
@@ -16,3 +19,14 @@ def test_address_of_another_cluster_is_ignored_and_named() -> None:
     assert (list(health.members), health.leader, health.term) == (["a", "b"], "a", 2)
     assert (health.level, health.headline) == (Health.DEGRADED, "Another cluster responds at x:1")
     assert cluster.findings == [("other_cluster", "", False)]
+
+
+@pytest.mark.parametrize("is_connected", [False, True])
+def test_member_without_a_status_yet_decides_the_cluster_while_it_is_connected(*, is_connected: bool) -> None:
+    cluster = PolledCluster(2, calm_s=0)
+    for number, name in enumerate("ab", 1):
+        header = {"member_id": str(number), "cluster_id": str(number)}
+        cluster.respond(name, MEMBER_LIST, {"header": header, "members": [{"ID": str(number), "name": name}]})
+        if name == "a" and not is_connected:
+            cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    assert bool(cluster.observer("b:1").other_cluster) is is_connected

@@ -1,0 +1,65 @@
+"""What the headline and its detail say if gateways do not report."""
+
+import pytest
+
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Diagnosis, Phase, connection_observation
+from helios_desktop.core.model.timestamps import NS
+from tests.support.fold_driver import THREE, FoldDriver, three_live
+
+
+def test_one_slow_link_explains_why_no_status_is_current() -> None:
+    driver = three_live()
+    driver.phase("node1", Phase.LIVE, Cause.SLOW_LINK)
+    driver.wait(10)
+    assert driver.state.health.detail.startswith("The link is slow, so messages arrive late.")
+
+
+def test_silent_majority_is_counted_once_and_hides_no_other_problem() -> None:
+    driver = three_live()
+    driver.live("stray")
+    for node in THREE[1:]:
+        driver.phase(node, Phase.BACKOFF, Cause.REFUSED, 1)
+    for _period in range(4):
+        driver.wait(5)
+        driver.beat(but=THREE[1:])
+        driver.status("stray", "Leader", leader="stray", members=("stray",))
+    assert driver.state.health.text.startswith(
+        "2 of 3 nodes do not respond. Another cluster responds at stray. Writes are probably stopped"
+    )
+
+
+def test_gateway_whose_login_was_once_refused_does_not_respond_when_it_falls_silent() -> None:
+    driver = FoldDriver()
+    driver.phase("node3", Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    driver.live(*THREE)
+    for period in range(6):
+        driver.beat(commit=100 + period, but=THREE[2:] if period > 1 else ())
+        driver.wait(5)
+    assert (driver.state.health.headline, driver.state.health.tolerance) == ("node3 does not respond", None)
+
+
+@pytest.mark.parametrize(("failed_s", "gone_s"), [(2, 2), (12, 5)])
+def test_silent_member_was_gone_when_its_connection_failed_or_its_status_was_due(failed_s: int, gone_s: int) -> None:
+    driver = three_live()
+    reported_ns = driver.now_ns
+    for second in range(1, 21):
+        driver.wait(1)
+        if second in (failed_s, failed_s + 2):
+            driver.phase("node3", Phase.CONNECTING)
+            driver.phase("node3", Phase.BACKOFF, Cause.REFUSED, 1)
+        if second % 5 == 0:
+            driver.beat(but=("node3",))
+    silence = driver.state.health.members["node3"].silence
+    assert silence is not None
+    assert silence.gone_ns - reported_ns == gone_s * NS
+
+
+def test_forwarded_port_that_has_ended_blames_no_member() -> None:
+    driver = three_live()
+    change = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, attempt=1, diagnosis=Diagnosis.FORWARDED_PORT)
+    driver.see(connection_observation("node3", 1, driver.now_ns, change))
+    for _period in range(4):
+        driver.wait(5)
+        driver.beat(but=("node3",))
+    assert driver.state.health.detail.endswith("The tunnel or forwarded port to node3 may have ended.")
+    assert not driver.state.open_incidents

@@ -1,0 +1,29 @@
+"""What an incident says about its outages."""
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.timestamps import NS
+from tests.support.incidents import incident_of
+
+OUTAGE = Outage((10 * NS, 11 * NS), lasted_ns=40 * NS, ended_ns=41 * NS)
+
+
+@pytest.mark.parametrize(
+    ("outage", "effect"),
+    [
+        (OUTAGE, "writes were stopped"),
+        (replace(OUTAGE, is_proved=False, is_probable=True), "writes were probably stopped"),
+        (replace(OUTAGE, is_proved=False), "the observed members could not write"),
+    ],
+)
+def test_effect_of_an_outage_says_how_certain_it_is(outage: Outage, effect: str) -> None:
+    assert outage.effect == effect
+
+
+def test_outage_is_the_worst_part_of_an_incident_unless_data_was_lost() -> None:
+    stopped = incident_of("stopped", ["node1"], 10 * NS, 41 * NS, outages=(OUTAGE,))
+    lost = incident_of("data_lost", ["node1"], 41 * NS, 50 * NS)
+    assert stopped.worst_outage.startswith("writes were stopped for 29")
+    assert replace(stopped, faults=stopped.faults + lost.faults).worst_outage == ""
