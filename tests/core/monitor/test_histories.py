@@ -7,7 +7,8 @@ import re
 import shutil
 import sqlite3
 import time
-from contextlib import closing
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
 from datetime import UTC
 from pathlib import Path
 
@@ -34,15 +35,18 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.histories import apply_retention, choose_history, list_histories, parse_key
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import describe_run, watch
+from helios_desktop.core.monitor.recorded import describe_run, journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
+from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.timeline.timeline import read_timeline
 from tests.support.command_line import run
+from tests.support.fold_driver import FoldDriver
 from tests.support.guide_server import EXAMPLES, guide_server, message_text
 from tests.support.helios_days import NODES, record_days, zero_page
 from tests.support.systems import CONFIG_HOME, DATA_HOME
@@ -142,8 +146,8 @@ def test_run_that_never_connects_passes_on_what_was_seen() -> None:
 
 
 async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_path: Path) -> None:
-    old_s = NOW_S - 10 * DAY_S
-    for name in ("old", "noted", "open", "mixed"):
+    old_s, aside = NOW_S - 10 * DAY_S, "old-damaged-20261229T101010"
+    for name in ("old", "noted", "open", "mixed", aside):
         await record(tmp_path / f"{name}.journal", end_s=old_s)
     add_note(tmp_path / "noted.journal", new_note("keep this", old_s * NS, old_s * NS))
 
@@ -151,11 +155,11 @@ async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_
         apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
         return {history.path.stem: (NOW_S - history.first_ns // NS) // DAY_S for history in list_histories(tmp_path)}
 
-    assert ages_in_days() == {"old": 10, "noted": 10, "open": 10, "mixed": 10}  # the clock may be wrong
+    assert ages_in_days() == {"old": 10, "noted": 10, "open": 10, "mixed": 10, aside: 10}  # the clock may be wrong
     await record(tmp_path / "mixed.journal", length_s=3_700)
     lock = WriterLock(tmp_path / "open.journal")
     assert lock.acquire()
-    assert ages_in_days() == {"noted": 10, "open": 10, "mixed": 0}
+    assert ages_in_days() == {"noted": 10, "open": 10, "mixed": 0, aside: 10}
     lock.release()
 
 
@@ -317,3 +321,61 @@ async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_
     assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
     assert "not read: another history until 2027-01-14" in skipped
     assert skipped.endswith(str(older))
+
+
+async def test_new_history_takes_the_name_of_neither_a_damaged_one_nor_an_unknown_one(tmp_path: Path) -> None:
+    zero_page(default := await record(tmp_path / "a.journal", "other:1"), "chunk")
+    open_journal(tmp_path / "a_2.journal").close()
+    assert choose_history(parse_key(["localhost:1"]), default).path.stem == "a_3"
+
+
+@asynccontextmanager
+async def recording(config: ClusterConfig, folder: Path) -> AsyncIterator[Monitor]:
+    monitors: list[Monitor] = []
+    async with in_background(watch(config, folder, time.time_ns, monitors.append, pytest.fail), "watch"):
+        await until(lambda: monitors)
+        yield monitors[0]
+
+
+@pytest.mark.parametrize(("saved_id", "name"), [("", "prod"), ("p", "other name")])
+async def test_history_is_renamed_with_its_saved_cluster_but_not_if_opened_by_address(
+    tmp_path: Path, saved_id: str, name: str
+) -> None:
+    addresses = parse_addresses("localhost:1")
+    async with recording(ClusterConfig("prod", addresses, Credentials(), saved_id="p"), tmp_path):
+        pass
+    async with recording(ClusterConfig("other name", addresses, Credentials(), saved_id=saved_id), tmp_path):
+        pass
+    (history,) = list_histories(tmp_path)
+    assert (history.about["cluster"], history.key.owner) == (name, parse_key([], "p").owner)
+
+
+async def test_recorder_does_not_continue_the_history_of_a_window(tmp_path: Path) -> None:
+    await record(tmp_path / "window.journal")
+    config = ClusterConfig("prod", parse_addresses("localhost:1"), Credentials(), saved_id="p", is_unattended=True)
+    async with recording(config, tmp_path) as monitor:
+        assert monitor.recording_path == journal_of(config, tmp_path)
+
+
+@pytest.mark.parametrize(("ahead_days", "differs"), [((9, 9), "yes"), ((9, 0), "")])
+async def test_date_is_in_doubt_only_if_no_server_agrees_with_it(
+    tmp_path: Path, ahead_days: tuple[int, int], differs: str
+) -> None:
+    async with recording(ClusterConfig("prod", parse_addresses("localhost:1"), Credentials()), tmp_path) as monitor:
+        driver = FoldDriver()
+        driver.now_ns = monitor.now_ns()
+        for node, days in zip(NODES, ahead_days, strict=False):
+            driver.live(node)
+            driver.status(node)
+            driver.text(node, PING_FRAME, Kind.SENT)
+            driver.frame(node, "pong", None, timestamp=format_timestamp(driver.now_ns + days * DAY_S * NS))
+        monitor.apply(*driver.observations, tick(driver.now_ns))
+    assert list_histories(tmp_path)[0].about["clock_differs"] == differs
+
+
+async def test_damaged_history_that_is_opened_by_address_is_replaced_under_its_name(tmp_path: Path) -> None:
+    describe(path := await record(tmp_path / "profile-p.journal"), cluster="prod")
+    zero_page(path, "chunk")
+    async with recording(ClusterConfig("localhost:1", parse_addresses("localhost:1"), Credentials()), tmp_path):
+        pass
+    assert [history.about["cluster"] for history in list_histories(tmp_path)] == ["prod", "prod"]

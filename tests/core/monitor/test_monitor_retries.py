@@ -16,20 +16,21 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor import member_sessions
 from helios_desktop.core.monitor import monitor as monitor_module
 from helios_desktop.core.monitor.first_connection import failure_message
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net import retry
-from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.timeline.context import Context
 from helios_desktop.core.timeline.row import DEFAULT_KINDS
 from helios_desktop.etcd.live.rpc.calls import Call
 from tests.core.sources.helios.small_gateway import SmallGateway, served
 from tests.support.etcd.fake_member import TOKEN, FakeMember, status_of
+from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer
 from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
 from tests.support.monitors import monitoring
 from tests.support.waiting import until, until_state
@@ -166,3 +167,44 @@ async def test_cookie_of_a_load_balancer_is_returned_and_kept_secret() -> None:
         await until_phase(monitor, Phase.LIVE)
         await server.push("error", {"error": f"unknown session {cookie}"})
         await until(lambda: any("unknown session …" in text for text in texts))
+
+
+@pytest.mark.parametrize("is_reported_back", [False, True])
+async def test_backoff_ends_when_the_leader_reports_the_node_back_or_else_after_a_status_period(
+    monkeypatch: pytest.MonkeyPatch, *, is_reported_back: bool
+) -> None:
+    monkeypatch.setattr(retry, "FIRST_BACKOFF_S", 3_600)
+    monkeypatch.setattr(retry, "MAX_BACKOFF_S", 3_600)
+    others = FoldDriver(*THREE[1:])  # which is also the monitor's clock
+    others.beat("node2", 5, but=("node1",))
+    async with guide_server() as server:
+        server.status |= {"state": "Follower", "leader": "node2", "commit_index": 100, "last_applied": 100}
+        monitor = Monitor(config_of(server), now_ns=lambda: others.now_ns, rng=random.Random(1))
+        async with in_background(monitor.run(), "monitor"):
+            await until_state(monitor, lambda state: bool(state.members))
+            (name,) = monitor.state.observers
+            await server.stop()
+            await until_phase(monitor, Phase.BACKOFF)
+            server.is_running = True
+            if is_reported_back:
+                others.phase(name, Phase.BACKOFF, Cause.SERVER_ERROR, 2)  # after which time alone ends no backoff
+                for is_lost in [True] * 10 + [False] * 3:
+                    others.beat("node2", 5, but=("node1",))
+                    contact = {"last_contact_unix": START_S if is_lost else others.now_ns // NS}
+                    others.frame("node2", "latency", latency(peer("node1") | contact))
+                    others.wait(1)
+            else:
+                others.wait(5)
+            monitor.apply(*others.observations)
+            await until_state(monitor, lambda state: state.observers[name].connection.phase is Phase.LIVE)
+
+
+async def test_password_that_one_cluster_refuses_is_still_tried_at_another() -> None:
+    refused, strict = RefusedPasswords(), SmallGateway()
+    strict.login_answers.append((401, "Invalid credentials\n"))
+    async with served(strict) as first, served(SmallGateway()) as second:
+        for address, phase in ((first, Phase.REJECTED), (second, Phase.LIVE)):
+            config = ClusterConfig("unsaved", (address,), Credentials(USERNAME, PASSWORD))
+            monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1), refused=refused)
+            async with in_background(monitor.run(), "monitor"):
+                await until_phase(monitor, phase)

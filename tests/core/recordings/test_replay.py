@@ -5,9 +5,11 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal.database import create_recording
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
 from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.recordings import NODES, begin, go_on
 
 
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
@@ -21,3 +23,18 @@ async def test_replay_has_the_last_live_state(tmp_path: Path, fake: FakeCluster)
     assert (replay.first_ns, replay.last_ns, replay.now_ns()) == (START_S * NS, fake.now_ns, fake.now_ns)
     assert replay.state.health.leader == fake.monitor.state.health.leader == "node2"
     assert replay.state.nodes == fake.monitor.state.nodes
+
+
+@pytest.mark.parametrize(("closed", "shown_s"), [(NODES, 11), (NODES[2:], 14)])
+async def test_replay_stands_at_the_last_report_only_if_all_connections_were_closed(
+    tmp_path: Path, closed: tuple[str, ...], shown_s: int
+) -> None:
+    fake = await begin(tmp_path / "a.journal")
+    fake.go_live()
+    go_on(fake, 13)  # with the last statuses after 11 s
+    for node in closed:
+        fake.phase(node, Phase.CLOSED)
+    fake.wait(1)
+    await fake.monitor.close_recording()
+    state = (await open_replay(tmp_path / "a.journal", fake.monitor.config)).state
+    assert (state.now_ns, state.health.leader) == ((START_S + shown_s) * NS, "node1")

@@ -9,10 +9,11 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
 from helios_desktop.core.sources.helios.rest import RECORDING_PATH, RestCall
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from tests.core.sources.helios.small_gateway import SmallGateway, served
+from tests.core.sources.helios.small_gateway import PONG, STATUS, SmallGateway, served
 
 LOGIN = Credentials("ada", "node1")
 
@@ -88,3 +89,11 @@ async def test_download_replaces_its_file_and_signs_in_again_if_it_can(gateway: 
             assert (await failure_of(download(0, 1, path))).cause is Cause.BAD_CREDENTIALS
     assert path.read_bytes() == content.encode()
     assert gateway.rest_tokens == [*(f"Bearer token-number-{number}" for number in (1, 2, 2)), "Bearer given"]
+
+
+async def test_websocket_works_if_its_bytes_are_not_counted(client: GatewayClient) -> None:
+    async with await client.open_socket("") as socket:
+        assert await socket.receive_str() == STATUS
+        for _ping in range(2):
+            await socket.send_str(PING_FRAME)
+            assert await socket.receive_str() == PONG

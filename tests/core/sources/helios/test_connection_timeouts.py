@@ -43,12 +43,12 @@ def test_any_frame_restarts_the_receive_timeout() -> None:
 def test_large_message_on_a_slow_link_keeps_the_connection_and_is_announced() -> None:
     driver = live(token="given")
     causes = []
-    for _second in range(30):
+    for second in range(1, 31):
         driver.now_ns += NS
         is_news = driver.connection.accept_bytes(8_000, driver.now_ns)
         assert CloseSocket(1) not in driver.give(Wake())
-        causes += [driver.last.cause] * is_news
-    assert causes == [Cause.SLOW_LINK]
+        causes += [(second, driver.last.cause)] * is_news
+    assert causes == [(7, Cause.SLOW_LINK)]  # when the status is overdue
     driver.connection.accept_frame(1, driver.now_ns)
     driver.give(Wake())
     assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters
-from helios_desktop.core.model.event import MonitorSuspended
+from helios_desktop.core.model.event import MonitorSuspended, summary
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.report import Contact, MemberStatus, Restart, Role
@@ -396,3 +396,122 @@ def test_statuses_from_before_a_stop_are_dropped() -> None:
     driver.status("node1")
     report = driver.observer("node1").report
     assert (report.stopped, report.statuses) == (None, (last_status(driver),))
+
+
+@pytest.mark.parametrize(
+    ("leader", "peers", "expected"), [(0, [2, 3], None), (-1, [2, 3], None), (0, [], None), (0, [0, 2], "0")]
+)
+def test_leader_0_means_none_unless_a_member_has_that_id(leader: int, peers: list[int], expected: str | None) -> None:
+    driver = FoldDriver("node1")
+    listed = {"peers": peers} if peers else {}
+    driver.frame("node1", "status", {"node_id": 1, "state": "Follower", "term": 3, "leader": leader} | listed)
+    assert last_status(driver).leader == expected
+
+
+@pytest.mark.parametrize(("state", "expected"), [("Witness", "Witness"), ("UNKNOWN", ""), ("Follower", "")])
+def test_only_a_role_of_its_own_is_kept_as_the_server_wrote_it(state: str, expected: str) -> None:
+    driver = FoldDriver("node1")
+    driver.status("node1", state)
+    assert driver.observer("node1").report.other_role == expected
+
+
+def test_leader_that_replicates_to_its_own_id_shares_it_with_another_member() -> None:
+    driver = FoldDriver("node1")
+    driver.real_status("node1", "Leader", peers=[{"id": node, "match_index": 100} for node in THREE[:2]])
+    driver.wait(1)
+    assert driver.state.health.headline == "Two members claim the id node1"
+
+
+@pytest.mark.parametrize(
+    ("later_ahead_s", "later_rtt_s", "age_s"),
+    [
+        pytest.param(60, 4, 0.4, id="slower ping"),
+        pytest.param(62.2, 4, 0.4, id="queue on the way out"),
+        pytest.param(57.8, 4, 0.4, id="queue on the way back"),
+        pytest.param(60, 0.2, 0.1, id="faster ping"),
+    ],
+)
+def test_status_is_dated_by_the_last_fast_ping(later_ahead_s: float, later_rtt_s: float, age_s: float) -> None:
+    driver = FoldDriver("node1")
+    ping(driver, 60 * NS, round(0.8 * NS))
+    ping(driver, round(later_ahead_s * NS), round(later_rtt_s * NS))
+    driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + 60 * NS))
+    assert (driver.now_ns - last_status(driver).after_ns) / NS == pytest.approx(age_s)
+
+
+def test_server_clock_that_is_set_back_is_followed_on_a_slow_link() -> None:
+    driver = FoldDriver("node1")
+    ping(driver, 60 * NS, 2 * NS)
+    ping(driver, 0, 2 * NS)
+    driver.real_status("node1", timestamp=format_timestamp(driver.now_ns))
+    assert driver.now_ns - last_status(driver).after_ns == NS
+
+
+def test_error_stands_for_a_status_only_if_it_is_newer_and_the_status_is_overdue() -> None:
+    driver = FoldDriver(*THREE)
+
+    def with_error() -> list[str]:
+        return [node for node in THREE if driver.observer(node).has_error_for_status(driver.now_ns)]
+
+    driver.frame("node1", "error", {"error": "disk is full"})
+    assert with_error() == ["node1"]
+    driver.wait(1)
+    driver.beat()
+    driver.wait(1)
+    driver.frame("node2", "error", {"error": "disk is full"})
+    driver.frame("node3", "error", STOPPED)  # which is shown as a stopped node
+    assert with_error() == []
+    driver.wait(10)
+    assert with_error() == ["node2"]
+    assert driver.observer("node3").error is None
+
+
+def test_one_failing_peer_is_a_report_on_peers_but_reachable_alone_is_not() -> None:
+    driver = three_live()
+    driver.frame("node1", "latency", latency(peer("node2"), peer("node3")))
+    before = driver.state.has_peer_reports
+    driver.frame("node1", "latency", latency(peer("node2"), peer("node3", reachable=False, errors=9)))
+    assert (before, driver.state.has_peer_reports) == (False, True)
+
+
+@pytest.mark.parametrize(
+    ("term", "phase", "has_leader"),
+    [
+        pytest.param(2, Phase.LIVE, None, id="another node leads"),
+        pytest.param(1, Phase.LIVE, False, id="it leads an older term"),
+        pytest.param(2, Phase.BACKOFF, False, id="it is gone"),
+    ],
+)
+def test_empty_leader_name_means_none_unless_another_node_leads_that_term(
+    term: int, phase: Phase, *, has_leader: bool | None
+) -> None:
+    driver = FoldDriver(*THREE)
+    driver.status("node2", "Leader", term, leader="node2")
+    driver.phase("node2", phase)
+    driver.status("node1", term=2, leader="")
+    assert last_status(driver).has_leader is has_leader
+
+
+def test_missing_leader_name_means_none_if_another_follower_names_its_leader() -> None:
+    driver = FoldDriver(*THREE)
+    driver.beat("node2", but=("node1",))
+    driver.status("node1", leader=None)
+    assert last_status(driver).has_leader is False
+
+
+def test_late_pong_of_a_server_whose_clock_is_ahead_shows_how_long_its_own_ping_took() -> None:
+    driver = FoldDriver("node1")
+    ping(driver, 60 * NS, 0)
+    answered = format_timestamp(driver.now_ns + 60 * NS)
+    for _ping in range(2):
+        driver.text("node1", '{"type":"ping"}', Kind.SENT)
+        driver.wait(5)
+    events = driver.frame("node1", "pong", None, timestamp=answered)
+    (slow,) = (event for event in events if event.type == "connection_slow")
+    assert "a ping took 10\xa0s" in summary(slow)
+
+
+def test_rest_status_with_an_invalid_field_is_shown_as_partly_skipped() -> None:
+    driver = FoldDriver("node1")
+    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 2, 100, THREE) | {"indices": "none"})
+    assert (driver.state.term, driver.observer("node1").skipped) == (2, "a part")

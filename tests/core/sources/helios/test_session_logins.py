@@ -7,7 +7,7 @@ from functools import partial
 import pytest
 from aiohttp import web
 
-from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
@@ -66,6 +66,7 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
     ("gateways", "expected"),
     [
         (["strict", "friendly", "friendly too"], ["strict", "of another cluster"]),
+        (["proxy", "friendly"], ["proxy", "friendly", "strict", "of another cluster"]),
         (["down", "strict", "friendly"], ["down", "strict", "of another cluster"]),
         (["friendly", "strict", "friendly too"], ["friendly", "strict", "friendly too", "of another cluster"]),
     ],
@@ -78,6 +79,8 @@ async def test_password_is_tried_at_one_gateway_of_a_cluster_until_one_accepts_i
     async def send(gateway: str) -> LoginAnswer:
         sent.append(gateway)
         await asyncio.sleep(0)
+        if gateway == "proxy":
+            raise CallError(Failure(Cause.BAD_CREDENTIALS, "", diagnosis=Diagnosis.WEB_PAGE))
         if cause := {"strict": Cause.BAD_CREDENTIALS, "down": Cause.REFUSED}.get(gateway):
             raise CallError(Failure(cause, ""))
         return LoginAnswer("token")
@@ -192,3 +195,27 @@ async def test_login_that_a_web_page_refuses_is_sent_once_and_blames_the_proxy(s
     message = explain(change.cause, change.detail, diagnosis=change.diagnosis)
     assert "proxy" in message.next_step
     assert "password" not in str(message)
+
+
+@pytest.mark.parametrize("was_accepted", [False, True])
+async def test_login_that_hangs_holds_up_the_next_briefly_and_not_at_all_once_the_password_has_worked(
+    monkeypatch: pytest.MonkeyPatch, *, was_accepted: bool
+) -> None:
+    loop = asyncio.get_running_loop()
+    now_s = loop.time()
+    monkeypatch.setattr(loop, "time", lambda: now_s)
+    log_in = partial(RefusedPasswords().log_in, Credentials("ada", "hunter2"), is_renewal=False)
+    answered = asyncio.Event()
+
+    async def answer() -> bool:
+        answered.set()
+        return True
+
+    if was_accepted:
+        await log_in("first", answer)
+        answered.clear()
+    logins = asyncio.gather(log_in("hanging", answered.wait), log_in("next", answer))
+    await asyncio.sleep(0)
+    assert answered.is_set() is was_accepted
+    now_s += 5
+    assert all(await logins)
