@@ -89,6 +89,7 @@ def stands(state: ClusterState) -> bool:
         0
         <= state.now_ns - min(wrote_ns, observer.freshness.last_status_ns or 0)
         <= observer.capabilities.status_period_ns + JITTER_NS
+        and (observer.report.contacts is None or state.now_ns - observer.report.contacts.at_ns <= observer.valid_ns)
         for observer in state.observers.values()
     )
 

@@ -25,7 +25,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from tests.support.examples import IS_FUZZING
 from tests.support.files import FIXTURES
-from tests.support.fold_driver import THREE, FoldDriver
+from tests.support.fold_driver import THREE, FoldDriver, latency, peer
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES, message_text
 from tests.tools.truth.sequence import SequenceRun, random_setup
@@ -188,6 +188,22 @@ def test_follower_that_only_catches_up_does_not_show_that_writes_work() -> None:
     driver.status("node2", commit=450)
     driver.tick()
     assert (before, driver.state.health.writes) == (Writes.WORKING, Writes.IDLE)
+
+
+@pytest.mark.parametrize("quiet_s", [0, 2, 3])
+@pytest.mark.parametrize("watched", [THREE, THREE[:1]])
+def test_last_contact_of_a_peer_is_judged_as_at_every_tick(quiet_s: int, watched: tuple[str, ...]) -> None:
+    driver = FoldDriver(*watched)
+    for period in range(12):
+        driver.beat(commit=100 + 50 * period, but=THREE[len(watched) :])
+        if period < 7:
+            ages_s = {"node2": 0, "node3": quiet_s * (period > 4)}
+            peers = (peer(node) | {"last_contact_unix": driver.now_ns // NS - age_s} for node, age_s in ages_s.items())
+            driver.frame("node1", "latency", latency(*peers))
+        driver.wait(1)
+        driver.frame("node1", "custom_metrics", EXAMPLES["custom_metrics"])
+        driver.wait(4)
+    assert share_skipped(driver.observations) > 0
 
 
 def test_leader_without_a_name_is_judged_as_at_every_tick() -> None:
