@@ -148,9 +148,9 @@ class _Facts:
 
     @cached_property
     def all_seen_are_blocked(self) -> bool:
-        """Each voter that responds is blocked, and no write has been seen for a while."""
+        """Each voter that responds is blocked, and no write has been seen for a while, nor in the last statuses."""
         is_quiet = self.quiet_ns > self.evidence.paced(signs.STOPPED_NS) and not self.few_just_wait
-        return is_quiet and bool(self.responding) and self.responding <= self.blocked.keys()
+        return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
 
     @property
     def outage_goes_on(self) -> bool:

@@ -20,6 +20,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from tests.support.fold_driver import THREE, FoldDriver
+from tests.support.guide_messages import GATEWAY, Guide
 from tests.tools.lab.replay import replay_with_history
 from tests.tools.truth.spellings import SPELLINGS
 
@@ -629,3 +630,16 @@ def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
             cluster.frame(name, "pong", None, timestamp=format_timestamp(cluster.now_ns))
             assert cluster.observer(name).traffic.rtt_ns == 0
         cluster.run(5)
+
+
+@pytest.mark.parametrize("commits", [1, 50])
+def test_leader_that_commits_but_does_not_apply_keeps_its_verdict_between_statuses(commits: int) -> None:
+    guide, headlines = Guide(), []
+    guide.run(30)
+    index = guide.data["commit_index"]
+    for period in range(1, 9):
+        guide.frame(GATEWAY, "status", guide.data | {"commit_index": index + commits * period, "last_applied": index})
+        for _second in range(5):
+            guide.wait(1)
+            headlines.append(guide.state.health.headline)
+    assert (set(headlines[15:]), guide.state.outages) == ({"node1 is not applying entries"}, ())
