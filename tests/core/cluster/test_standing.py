@@ -32,6 +32,7 @@ from tests.tools.truth.sequence import SequenceRun, random_setup
 
 START_NS = 1_800_000_000 * NS
 SCALE = 20 if IS_FUZZING else 1
+QUICK_SEEDS = {*range(24), 100}  # with the last one, a routine status suggests a loss of data
 
 
 class Stored(msgspec.Struct):
@@ -108,7 +109,7 @@ def test_calm_cluster_is_rarely_judged(nodes: int, watched: int, writes: int) ->
 
 @pytest.mark.fuzz
 @pytest.mark.parametrize(
-    "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed >= 24)) for seed in range(80 * SCALE)]
+    "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed not in QUICK_SEEDS)) for seed in range(110 * SCALE)]
 )
 def test_odd_reports_are_judged_at_once(seed: int) -> None:
     rng = random.Random(seed)
@@ -244,13 +245,16 @@ def test_statuses_that_keep_pace_are_no_news(writes: int) -> None:
         assert standing.after_message(state, state.observers[node], driver.observer(node)).outdated is Outdated.FIGURES
 
 
-def test_node_that_applies_its_few_commits_ever_later_is_judged_at_once() -> None:
+@pytest.mark.parametrize(("commits", "applied"), [(2, 1), (1, 0), (2, 0)])
+def test_node_that_applies_its_few_commits_ever_later_is_judged_at_once(commits: int, applied: int) -> None:
     guide = Guide()
     guide.run(30)
     index = guide.data["commit_index"]
     for period in range(1, 7):
         guide.frame(
-            GATEWAY, "status", guide.data | {"commit_index": index + 2 * period, "last_applied": index + period}
+            GATEWAY,
+            "status",
+            guide.data | {"commit_index": index + commits * period, "last_applied": index + applied * period},
         )
         guide.wait(5)
     share_skipped(guide.observations)

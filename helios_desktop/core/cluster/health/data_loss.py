@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.state import ClusterState, DataLoss, ObserverState, WriteHistory
+from helios_desktop.core.cluster.state import ClusterState, DataLoss, ObserverState, Outdated, WriteHistory
 from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
@@ -86,7 +86,7 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
         loss = DataLoss("", f"the {counter} fell from {highest.value} to {_stored(status)}", None, highest.value)
     else:
         return state
-    return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)))
+    return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)), outdated=Outdated.VERDICT)
 
 
 def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterState) -> bool:
