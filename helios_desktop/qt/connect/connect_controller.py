@@ -285,7 +285,7 @@ class ConnectController:
             unsaved_cluster(answer.config).needs_secret or (known is not None and known.needs_secret)
         ):
             await self._store_secrets(answer.saved_id, answer.config.credentials)
-        begins_history = begins_history and bool(answer.saved_id)
+        begins_history = begins_history and bool(answer.config.saved_id)
         await self._host.connect(dataclasses.replace(answer.config, begins_history=begins_history))
 
     async def _store_secrets(self, saved_id: str, credentials: Credentials) -> None:
