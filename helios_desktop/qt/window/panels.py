@@ -251,7 +251,7 @@ class Panels(QWidget):
             self.splitter.setSizes([self.splitter.width() - right, right])
         else:
             # A notice takes its room from the last rows of the timeline, so that it moves nothing.
-            whole = height + (self.banner.height() if self.banner.isVisible() else 0)
+            whole = height + self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
             graphs = share_height(whole - lanes, wanted, measures)
             top = max(round(share * whole), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
             most = height - _MIN_PANE_PX
