@@ -12,6 +12,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net import retry
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
@@ -31,8 +32,10 @@ async def server(host: WindowHost) -> AsyncIterator[GuideServer]:
         yield started
 
 
-async def connect(host: WindowHost, server: GuideServer, credentials: Credentials = LOGIN) -> Monitor:
-    await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials))
+async def connect(
+    host: WindowHost, server: GuideServer, credentials: Credentials = LOGIN, saved_id: str = ""
+) -> Monitor:
+    await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials, saved_id=saved_id))
     assert host.window.view.live is not None
     return host.window.view.live
 
@@ -172,22 +175,44 @@ async def test_what_is_not_understood_is_counted_in_the_top_bar(
     await until(lambda: "2 messages not understood" in plain(host.window.panels.header.live.toolTip()))
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize(("saved_id", "keeps_password"), [("prod", True), ("", False)])
 async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
-    host: WindowHost, server: GuideServer, monitor: Monitor
+    host: WindowHost, server: GuideServer, saved_id: str, keeps_password: bool
 ) -> None:
+    monitor = await connect(host, server, saved_id=saved_id)
+    await until(says(host, "node1 is leader in term 5"))
     window, banner = host.window, host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
     await until(lambda: "Failed to retrieve" in timeline(window))
     journal = monitor.recording_path
     server.status |= {"node_id": "stage1", "leader": "stage1", "peers": ["stage2", "stage3"]}
+    await server.push("status", server.status)
     await until(lambda: plain(banner.text).startswith("This may be another cluster: it has stage1, stage2 and stage3"))
     assert [cluster.monitor for cluster in host.opened] == [monitor]
     click(banner.save_as_new)
     dialog = await opened(window, ConnectDialog)
     fill(dialog.form.name, "stage")
     fill(dialog.form.password, PASSWORD)
+    dialog.form.keep.setChecked(keeps_password)
     click(dialog.accept_button)
     await until(lambda: window.view.live not in (None, monitor) and "Recording started" in timeline(window))
     assert [(cluster.monitor or monitor).recording_path == journal for cluster in host.opened] == [False]
     assert "Failed to retrieve" not in timeline(window)
+
+
+@pytest.mark.parametrize("is_paused", [False, True], ids=["header", "banner"])
+async def test_reconnect_now_opens_the_socket_without_waiting_for_the_backoff(
+    host: WindowHost, server: GuideServer, monkeypatch: pytest.MonkeyPatch, is_paused: bool
+) -> None:
+    for limit in ("FIRST_BACKOFF_S", "MAX_BACKOFF_S"):
+        monkeypatch.setattr(retry, limit, 86_400.0)
+    panels, server.is_running = host.window.panels, False
+    monitor = await connect(host, server)
+    await until(says(host, "Not connected"))
+    if is_paused:
+        click(panels.header.pause)
+    button = (panels.banner if is_paused else panels.header).reconnect
+    server.is_running = True
+    click(button)
+    await until(lambda: server.sockets and monitor.state.health.leader == "node1")
+    await until(lambda: not button.isVisible())

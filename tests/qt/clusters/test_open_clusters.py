@@ -2,9 +2,13 @@
 
 from PySide6.QtWidgets import QApplication, QMenu
 
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.qt.clusters.open_clusters import state_of
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
+from tests.support.fakes import FakeCluster
 
 
 async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(window: MainWindow) -> None:
@@ -17,3 +21,7 @@ async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(win
     assert "staging\thttps://s.example.com" in texts
     user.choose(menu, "shop-etcd")
     assert window.panels.header.cluster.text() == "shop-etcd"
+
+
+def test_cluster_without_a_monitor_yet_is_connecting(fake: FakeCluster) -> None:
+    assert state_of(OpenCluster(fake.monitor.config, None)) == (Health.UNKNOWN, "Connecting…")

@@ -17,6 +17,7 @@ from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.connect.check_summary import CheckSummary, summarise
 from tests.qt.connect.checks import add_results
+from tests.support.fakes import FakeCluster
 
 
 def summary_of(addresses: str, step: CheckStep, failure: Failure, cert_file: str = "") -> CheckSummary:
@@ -70,4 +71,16 @@ def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
         "Port 2379 is open",
         "Server certificate is trusted",
         "etcd refused the client certificate",
+    ]
+
+
+def test_members_are_listed_with_their_roles(live: FakeCluster) -> None:
+    check = ClusterCheck(live.monitor.config)
+    add_results(check, check.config.address, None, Failure(Cause.NONE))
+    check.state = live.monitor.state
+    rows = summarise(check, live.now_ns).members
+    assert [(row.name, row.middle) for row in rows] == [
+        ("node1", "Leader"),
+        ("node2", "Follower"),
+        ("node3", "Follower"),
     ]

@@ -9,7 +9,9 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
@@ -18,14 +20,18 @@ from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
 from tests.qt.simulated import SimulatedFake
 from tests.support.fakes import FakeCluster, show, strict_tasks, view_of
-from tests.support.recordings import events_of
+from tests.support.recordings import events_of, go_on
 from tests.support.waiting import until
 
 
 @pytest.fixture
-async def page(recorded: FakeCluster) -> AsyncIterator[EventDetails]:
+def tasks() -> Tasks:
+    return strict_tasks()
+
+
+@pytest.fixture
+async def page(recorded: FakeCluster, tasks: Tasks) -> AsyncIterator[EventDetails]:
     """Return the page of a cluster that is recorded."""
-    tasks = strict_tasks()
     made = EventDetails(view_of(recorded), tasks)
     made.resize(440, 900)
     made.show()
@@ -145,3 +151,32 @@ def test_json_is_indented_with_its_digits_and_long_text_is_cut() -> None:
     cut = pretty("x" * (MAX_CHARACTERS + 5))
     assert len(cut) < MAX_CHARACTERS + 100
     assert "cut" in cut
+
+
+async def test_incident_has_advice_only_while_it_is_open(page: EventDetails, recorded: FakeCluster) -> None:
+    log = recorded.monitor.log
+    page.show_event(max(number for number in range(log.first, log.end) if isinstance(log[number].body, Incident)))
+    assert "What to do" in text_of(page)
+    recorded.phase("node1", Phase.LIVE)
+    go_on(recorded, 90, leader="node2", term=5)
+    page.refresh()
+    assert "What to do" not in text_of(page)
+
+
+async def test_related_events_of_a_new_event_keep_arriving(
+    page: EventDetails, recorded: FakeCluster, tasks: Tasks
+) -> None:
+    for error in ("disk slow", "disk full"):
+        recorded.frame("node2", "error", {"error": error})
+    await recorded.monitor.flush_recording()
+    page.show_event(numbers_of(recorded, "error")[-1])
+    await tasks.wait()
+    recorded.wait(2)
+    recorded.frame("node3", "error", {"error": "out of memory"})
+    page.refresh()
+    assert "out of memory" in text_of(page)
+
+
+async def test_related_events_are_listed_before_the_journal_is_read(page: EventDetails, recorded: FakeCluster) -> None:
+    page.show_event(numbers_of(recorded, "leader_lost")[0])
+    assert "node2 became leader, term 5" in text_of(page)

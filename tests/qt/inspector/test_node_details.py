@@ -44,6 +44,7 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster
     assert page.title == "node-1"
     assert page.text.plain_text.startswith("node-1 responds to node-3.")
     assert row(page, "Compared with the leader", 3)[1:] == ["node-1", "node-3"]
+    assert "Follower, term 42." in page.text.plain_text
     assert "It follows" not in page.text.plain_text  # a Go gateway does not report that
     assert row(page, "Role") == ["Follower", "Leader"]
     assert row(page, "Term") == ["42", "42"]
@@ -158,3 +159,20 @@ def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> Non
     assert "gateway" not in page.text.plain_text.lower()
     assert row(page, "Client URL", 1) == ["127.0.0.1:22379"]
     assert row(page, "Member ID", 1) == [fake.monitor.state.members["n2"].member_id] != [""]
+
+
+def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: RealCluster) -> None:
+    view = view_of(cluster.fake)
+    page = NodeDetails(view, strict_tasks())
+    qtbot.addWidget(page)
+    page.show()
+    view.open_node("node-1")
+    assert page.test.isVisible()
+    view.show_periods(())
+    view.navigator.pause()
+    page.redraw()
+    assert not page.test.isVisible()
+
+
+def test_node_that_is_no_member_says_so(qtbot: QtBot, live: FakeCluster) -> None:
+    assert page_of(qtbot, live, "node4").text.plain_text.strip() == "node4 is not a member at this time."

@@ -1,6 +1,7 @@
 """Node cards: each keeps its place, and stale values are marked."""
 
 import re
+from pathlib import Path
 
 import pytest
 from PySide6.QtWidgets import QApplication, QLabel
@@ -8,6 +9,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.status.node_cards import NodeCard, NodeCards
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import DARK
@@ -19,6 +21,7 @@ from tests.qt.rings import Ring
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
 from tests.support.fakes import FakeCluster, show
+from tests.support.recordings import begin
 
 
 @pytest.fixture
@@ -186,7 +189,8 @@ def test_cause_is_shown_once_and_as_fully_as_it_fits(
 
 
 @pytest.mark.parametrize(
-    ("room", "expected"), [(400, "Not responding, was leader"), (200, "Not responding"), (130, "Not.*…")]
+    ("room", "expected"),
+    [(400, "Not responding, was leader"), (200, "Not responding"), (168, "Not responding"), (130, "Not.*…")],
 )
 def test_state_gives_way_to_the_name(qtbot: QtBot, view: ViewContext, room: int, expected: str) -> None:
     card = NodeCard(view)
@@ -195,3 +199,49 @@ def test_state_gives_way_to_the_name(qtbot: QtBot, view: ViewContext, room: int,
     card.show()
     card.show_card(Card("node1", "cross", "Not responding, was leader"), DARK.text, None, room)
     assert re.fullmatch(f"node1 {expected}", " ".join(texts_on(card)))
+
+
+@pytest.mark.parametrize(
+    ("count", "width", "rows"), [(5, 640, 2), (5, 800, 1), (6, 1_280, 2), (6, 1_366, 2), (6, 1_920, 1)]
+)
+def test_cards_share_a_row_while_they_can_be_read(
+    nodes: NodeCards, view: ViewContext, count: int, width: int, rows: int
+) -> None:
+    show(view, Ring(count).fake.monitor)
+    nodes.resize(width, 300)
+    QApplication.sendPostedEvents()
+    assert len({card.y() for card in nodes.cards.values()}) == rows
+
+
+def test_sign_of_a_lower_bound_pushes_no_value_off_the_cards(
+    nodes: NodeCards, view: ViewContext, live: FakeCluster
+) -> None:
+    def count_texts(width: int) -> int:
+        nodes.resize(width, 80)
+        return len(texts_on(nodes.cards["node1"]))
+
+    show(view, live.monitor)
+    widths = range(700, 1_300, 50)
+    before = list(map(count_texts, widths))
+    live.status("node2", commit=104_222)
+    live.wait(1)
+    assert list(map(count_texts, widths)) == before
+    assert "≥" in nodes.cards["node1"].card.text
+
+
+def test_long_name_is_whole_if_there_is_room(nodes: NodeCards, view: ViewContext) -> None:
+    show(view, Ring(names=("amsterdam-primary", "berlin", "cork")).fake.monitor)
+    nodes.refresh()
+    assert texts_on(nodes.cards["amsterdam-primary"])[0] == "amsterdam-primary"
+
+
+async def test_value_that_was_turned_off_is_no_link_in_a_recording(
+    nodes: NodeCards, view: ViewContext, tmp_path: Path
+) -> None:
+    fake = await begin(tmp_path / "off.journal")
+    fake.go_live()
+    fake.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
+    await fake.monitor.close_recording()
+    show(view, await open_replay(tmp_path / "off.journal", fake.monitor.config))
+    nodes.refresh()
+    assert [link.isEnabled() for link in nodes.cards["node2"].links if link.isVisible()] == [False]

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 import pytest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QLabel
 
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.health import Health
@@ -131,3 +131,16 @@ async def test_dead_cluster_is_amber_and_one_gateway_is_calm(window: MainWindow,
     cards = window.all_clusters.cards
     assert [cards[opened].property("health") for opened in clusters] == [Health.DEGRADED, Health.HEALTHY]
     assert next(iter(cards)) is clusters[0]
+
+
+async def test_card_of_a_paused_cluster_shows_the_present_and_leads_to_it(
+    window: MainWindow, host: FakeHost, live: FakeCluster
+) -> None:
+    click(window.panels.header.pause)
+    live.wait(1)
+    live.frame("node2", "error", {"error": "disk full"})
+    choose_action(window.commands["clusters.all"])
+    card = window.all_clusters.cards[host.opened[0]]
+    assert any(label.text().endswith("node2 reported an error: disk full.") for label in card.findChildren(QLabel))
+    click(card)
+    assert (window.panels.isVisible(), window.view.is_present) == (True, True)

@@ -4,12 +4,14 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtGui import QGuiApplication
+from PySide6.QtWidgets import QAbstractButton
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.json_codec import encode
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.failures import explain
@@ -19,6 +21,7 @@ from helios_desktop.qt.wording.connection_text import set_aside_text
 from tests.qt.user import click
 from tests.support.captured_cluster import GATEWAYS, RealCluster
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of
+from tests.support.guide_server import EXAMPLES
 from tests.tools.pictures import follower
 
 
@@ -27,6 +30,10 @@ def banner_of(qtbot: QtBot, fake: FakeCluster) -> Banner:
     qtbot.addWidget(banner)
     banner.refresh()
     return banner
+
+
+def offered(banner: Banner) -> list[str]:
+    return [button.text() for button in banner.findChildren(QAbstractButton) if button.isVisible()]
 
 
 def test_healthy_cluster_has_no_banner(qtbot: QtBot, live: FakeCluster) -> None:
@@ -38,8 +45,7 @@ def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: Re
     cluster.run(2)
     banner = banner_of(qtbot, cluster.fake)
     assert banner.text.startswith("10.20.0.11:8443 (node-1): Connection timed out.")
-    with qtbot.waitSignal(banner.reconnect.clicked):
-        click(banner.reconnect)
+    assert offered(banner) == ["Reconnect now", "Copy details"]
     cluster.open("node-1")
     cluster.run(6)
     banner.refresh()
@@ -59,7 +65,14 @@ def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBo
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
     live.now_s += 20
     live.tick()
-    assert banner_of(qtbot, live).isHidden()
+    view = view_of(live)
+    banner = Banner(view)
+    qtbot.addWidget(banner)
+    banner.refresh()
+    assert banner.isHidden()
+    view.navigator.pause()
+    banner.refresh()
+    assert "Connection refused" in banner.text, "the headline is about the selected time now"
 
 
 def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: RealCluster) -> None:
@@ -154,6 +167,8 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     banner = banner_of(qtbot, follower())
     assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
     assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
+    assert offered(banner) == ["Add", "Dismiss"]
+    assert banner.addresses.cursorPosition() == 0, "a long list is shown from its beginning"
     with qtbot.waitSignal(banner.gateways_changed) as added:
         click(banner.add)
     assert added.args == [banner.addresses.text(), ""]
@@ -176,3 +191,65 @@ def test_numeric_id_is_not_looked_for_in_the_address() -> None:
         nodes={"1": NodeState("1"), "2": NodeState("2", address="10.0.1.18:7000")},
     )
     assert [str(item) for item in guess_gateways(parse_address(gateway), "1", state)] == ["http://10.0.1.18:8080"]
+
+
+@pytest.mark.parametrize(
+    ("phase", "cause", "buttons"),
+    [(Phase.BACKOFF, Cause.TOO_MANY_LOGINS, []), (Phase.REJECTED, Cause.TLS, ["Reconnect now", "Sign in"])],
+)
+def test_only_what_can_help_is_offered(
+    qtbot: QtBot, cluster: RealCluster, phase: Phase, cause: Cause, buttons: list[str]
+) -> None:
+    cluster.fake.phase(GATEWAYS["node-1"], phase, cause)
+    assert offered(banner_of(qtbot, cluster.fake)) == [*buttons, "Copy details"]
+
+
+def test_saved_file_can_be_opened_and_has_no_details(qtbot: QtBot, live: FakeCluster) -> None:
+    banner = banner_of(qtbot, live)
+    banner.confirm("3 rows were saved.", Path("events.csv"))
+    assert offered(banner) == ["Open", "Dismiss"]
+
+
+@pytest.mark.parametrize(
+    ("addresses", "is_simulated", "asks"), [("a", False, True), ("ab", False, False), ("a", True, False)]
+)
+def test_other_gateways_are_asked_for_only_beside_a_single_real_one(
+    qtbot: QtBot, addresses: str, is_simulated: bool, asks: bool
+) -> None:
+    fake = FakeCluster(*(f"http://{host}:8080" for host in addresses))
+    fake.phase("a:8080", Phase.LIVE)
+    status = encode({"type": "status", "data": EXAMPLES["status"], "simulated": is_simulated}).decode()
+    fake.see(Observation("a:8080", 1, fake.now_ns, Kind.FRAME, status))
+    assert banner_of(qtbot, fake).add.isVisible() is asks
+
+
+def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> None:
+    fake = FakeCluster("http://node1:8080", "http://node2:8080", "http://node3:8080")
+    members = ["node1", "node2", "node3"]
+    for node in members:
+        fake.phase(f"{node}:8080", Phase.LIVE)
+    for peers in (members, *[members[:2]] * 4):
+        for node in peers:
+            own = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "peers": peers}
+            fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | own)
+        fake.wait(5)
+    banner = banner_of(qtbot, fake)
+    assert banner.text == "node3 is no longer a member. Helios Desktop still connects to node3:8080."
+    assert offered(banner) == ["Drop its address", "Dismiss"]
+
+
+def test_notice_about_another_cluster_is_dismissed_until_the_members_change_again(
+    qtbot: QtBot, fake: FakeCluster
+) -> None:
+    fake.phase("gateway", Phase.LIVE)
+    fake.frame("gateway", "status", EXAMPLES["status"])
+    banner = banner_of(qtbot, fake)
+    for name in ("stage", "test"):
+        fake.wait(5)
+        members = {"node_id": f"{name}1", "leader": f"{name}1", "peers": [f"{name}2", f"{name}3"]}
+        fake.frame("gateway", "status", EXAMPLES["status"] | members)
+        banner.refresh()
+        assert banner.text.startswith(f"This may be another cluster: it has {name}1")
+        assert offered(banner) == ["Save as a new cluster…", "Dismiss"]
+        click(banner.dismiss)
+        assert "another cluster" not in banner.text

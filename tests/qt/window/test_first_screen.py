@@ -136,6 +136,9 @@ async def test_a_change_is_announced_once(
     window.pacer.refresh()
     window.pacer.refresh()
     assert ["node2 is leader" in text for text in said] == [False, True]
+    user.press(window, "Ctrl+P")
+    await arrived(window)
+    assert [text.partition(".")[0] for text in said[2:]] == ["The cluster was healthy"], "but not that it was loading"
 
 
 @pytest.mark.parametrize(
@@ -157,6 +160,7 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     await until(lambda: "Latency peaked at" in header.headline.sentence)
     assert (" ".join(header.headline.text.split()), charts.range.is_whole) == (headline, True)
     summary = header.headline
+    assert summary.text not in summary.sentence
     charts.choose_latency("append_entries", "min")
     settle(window)
     assert header.headline == summary

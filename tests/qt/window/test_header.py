@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QPoint
-from PySide6.QtGui import QAccessible, QPaintEvent, QRegion
-from PySide6.QtWidgets import QApplication
+from PySide6.QtGui import QAccessible, QColor, QPaintEvent, QRegion
+from PySide6.QtWidgets import QApplication, QWidget
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -21,13 +21,15 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.style import measures
-from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.style.theme import DARK, LIGHT, apply_style_sheet
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.labels import Symbol
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
-from tests.support.fakes import FakeCluster, SpyMonitor, show
+from tests.support.fakes import FakeCluster, FakeDemo, SpyMonitor, show
 from tests.support.recordings import begin, written
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
@@ -77,6 +79,8 @@ def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext
     assert header.headline.duration.startswith("for ")
     assert header.headline.sentence.startswith("node1 is leader. Writes work")
     assert header.accessibleName().startswith("Healthy")
+    assert header.accessibleDescription() == header.headline.sentence
+    assert "node1 is leader" in header.toolTip()
     assert not header.why.isVisible()
     assert header.badge.text() == "DEMO"
 
@@ -88,7 +92,7 @@ def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None
 
 
 def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
-    header: Header, view: ViewContext, live: FakeCluster, qtbot: QtBot
+    header: Header, view: ViewContext, live: FakeCluster
 ) -> None:
     show(view, live.monitor)
     for node in ("node1", "node2", "node3"):
@@ -100,8 +104,6 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
-    with qtbot.waitSignal(header.reconnect.clicked):
-        click(header.reconnect)
 
 
 def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, fake: FakeCluster) -> None:
@@ -134,6 +136,7 @@ def test_time_of_a_pause_is_not_cut_in_a_small_window(
     view.navigator.pause()
     header.resize(width, header.height())
     QApplication.processEvents()
+    assert header.time.text() == "22:13:20"
     assert ":" in header.live.text()
     assert header.live.width() == header.live.sizeHint().width()
 
@@ -186,6 +189,9 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     QApplication.processEvents()
     assert header.badge.text() == "DEMO RECORDING"
     assert painted.region.contains(QPoint(header.width() // 2, 2))
+    assert not header.live.isVisible()
+    show(view, fake.monitor)
+    assert header.live.isVisible()
     await fake.monitor.close_recording()
 
 
@@ -227,3 +233,62 @@ def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
     title = header.heading.title
     assert (title.font().pixelSize(), header.height()) == (42, 150)
     assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text
+
+
+def fill_of(header: Header, part: QWidget) -> QColor:
+    """Return the colour behind the text of a part of the header."""
+    QApplication.sendPostedEvents()
+    return header.grab().toImage().pixelColor(part.mapTo(header, QPoint(3, part.height() // 2)))
+
+
+def test_top_bar_cannot_be_taken_for_the_present_during_a_pause(
+    header: Header, view: ViewContext, live: FakeCluster
+) -> None:
+    stop, pause = ToolButton("Stop the leader"), header.pause
+    header.add_demo_buttons(ToolButton("Other faults…"), stop)
+    apply_style_sheet(header, DARK)
+    view.time_changed.connect(header.refresh)
+    show(view, live.monitor, FakeDemo())
+    go_on(live, 30, "node3")
+    click(pause)
+    assert (pause.text(), pause.toolTip()) == ("Go live", "")
+    assert (header.time.isVisible(), stop.isVisible()) == (True, False)
+    assert (fill_of(header, header.cluster), fill_of(header, pause)) == (DARK.accent_fill, DARK.on_accent)
+    assert header.live.toolTip().startswith("Now: node3 does not respond.")
+    assert header.live.property("health") == Health.DEGRADED
+
+    go_on(live, 30)
+    click(pause)
+    assert (pause.text(), pause.icon().isNull()) == ("Pause", False)
+    assert "Recording continues" in pause.toolTip()
+    assert (header.time.isVisible(), stop.isVisible()) == (False, True)
+    assert fill_of(header, header.cluster) == fill_of(header, header.live) != DARK.accent_fill
+    assert "Nothing is recorded." in header.live.toolTip()
+    assert header.live.property("health") == Health.HEALTHY
+
+
+def test_selected_time_gets_its_day_after_midnight(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    view.navigator.pause()
+    header.refresh()
+    assert header.time.text() == "as it was at 22:13:20"
+    assert "2023-11-14 22:13:20.000 UTC" in header.time.toolTip()
+    live.now_s += 2 * 3_600
+    header.refresh()
+    assert "14" in header.time.text()
+
+
+def test_time_that_was_not_recorded_has_no_health_symbol(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    (symbol,) = header.heading.findChildren(Symbol)
+    assert symbol.isVisible()
+    view.navigator.select_time(live.now_ns - 60 * NS)
+    header.refresh()
+    assert (header.headline.text, symbol.isVisible()) == ("Nothing was recorded", False)
+
+
+def test_one_lost_member_offers_why_and_not_to_reconnect(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    go_on(live, 30, "node3")
+    show(view, live.monitor)
+    assert (header.why.isVisible(), header.reconnect.isVisible()) == (True, False)

@@ -5,20 +5,22 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import Qt
-from PySide6.QtGui import QGuiApplication
+from PySide6.QtGui import QAction, QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from tests.qt.graphs.driver import drawn, place, tip
 from tests.qt.simulated import SimulatedFake
-from tests.qt.user import choose_action, click, click_link, links, press
-from tests.qt.window.steps import arrived, loaded
+from tests.qt.user import choose_action, click, click_link, links, opened, press
+from tests.qt.window.steps import arrived, click_event, loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.recordings import open_recorder, written
+from tests.support.recordings import NODES, events_of, go_on, open_recorder, written
 from tests.support.waiting import until
 
 
@@ -46,6 +48,12 @@ async def heal(made: SimulatedFake, seconds: int = 70) -> None:
     await made.fault(Heal())
     await made.run(seconds)
     assert not made.fake.monitor.state.open_incidents
+
+
+def close_title(window: MainWindow) -> str:
+    """Return the menu entry of Ctrl+W."""
+    (action,) = (action for action in window.findChildren(QAction) if action.text().startswith("C&lose"))
+    return action.text().replace("&", "")
 
 
 async def visit(window: MainWindow, incident: Incident) -> None:
@@ -126,6 +134,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     window.view.navigator.open_incident(incident)
     view, panels = window.view, window.panels
     assert (view.is_present, panels.side.is_open("why")) == (True, True)
+    assert (panels.charts.range.selected, close_title(window)) == (None, "Close the incident")
     assert view.health.headline not in f"{panels.side.title.text()} {panels.why.text.plain_text}"
     await heal(made)
     window.pacer.refresh()
@@ -172,6 +181,7 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert "was partitioned" in header.headline.text
     assert fake is not None
     assert "Resolved" not in fake.period
+    assert close_title(window) == "Close the recording"
     assert fake.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
     press(window, "Esc")
     assert (window.view.source, window.view.description) == (replay, None)
@@ -286,3 +296,89 @@ async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWi
     ):
         assert " ".join(words.split()) in " ".join(tip(charts, place(charts, at_ns / NS, y)).split())
     assert tip(charts, place(charts, bar.since_ns / NS - 3, lane_y)) == ""
+
+
+async def test_report_is_about_the_opened_incident_and_not_about_its_zoom(
+    window: MainWindow, recorded: FakeCluster
+) -> None:
+    show(window.view, recorded.monitor)
+    (incident,) = recorded.monitor.state.open_incidents
+    window.view.navigator.open_incident(incident, incident.worst_ns)
+    assert window.panels.charts.range.selected is not None
+    choose_action(window.commands["recording.report"])
+    dialog = await opened(window, SaveDialog)
+    assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["Around this incident"]
+    dialog.reject()
+
+
+async def test_incident_replaces_the_open_node_and_the_selected_event(
+    window: MainWindow, recorded: FakeCluster
+) -> None:
+    show(window.view, recorded.monitor)
+    (lost,), (incident,) = events_of(await written(recorded), "leader_lost"), recorded.monitor.state.open_incidents
+    card = window.panels.nodes.cards["node2"]
+    await click_event(window, lost)
+    click(card)
+    window.view.navigator.open_incident(incident, incident.worst_ns)
+    assert (window.panels.why.isVisible(), card.isChecked(), window.panels.selected) == (True, False, None)
+
+
+async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, live: FakeCluster) -> None:
+    show(window.view, live.monitor)
+    title, text = window.panels.side.title, window.panels.why.text
+    choose_action(window.commands["verdict.why"])
+    await loaded(window)
+    assert title.text() == "Why the cluster is healthy"
+    for node in NODES:
+        live.phase(node, Phase.BACKOFF, Cause.TIMEOUT)
+    live.wait(42)
+    await loaded(window)
+    assert (title.text(), "What to do" in text.plain_text) == ("Why the health is unknown", True)
+    click(window.panels.header.pause)
+    assert close_title(window) == "Close the selected time"
+    await loaded(window)
+    assert (title.text(), "What to do" in text.plain_text) == ("Why the health was unknown", False)
+    window.view.navigator.select_time(START_S * NS)
+    await loaded(window)
+    assert title.text() == "Nothing was recorded"
+
+
+async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
+    window: MainWindow, live: FakeCluster
+) -> None:
+    go_on(live, 30, nodes=("node1", "node2"))
+    show(window.view, live.monitor)
+    (first,), text = live.monitor.state.open_incidents, window.panels.why.text
+    window.view.navigator.open_incident(first)
+    await loaded(window)
+    assert "Impact on writes" not in text.plain_text, "the headline has it"
+    go_on(live, 120)
+    go_on(live, 30, nodes=("node1", "node3"))
+    await loaded(window)
+    assert text.plain_text.startswith("node3 did not respond")
+    assert "Impact on writes" in text.plain_text
+    click_link(text, "incident:")
+    assert (window.view.incident,) == live.monitor.state.open_incidents
+
+
+async def test_why_is_about_the_headline_also_after_another_incident_was_opened(
+    window: MainWindow, live: FakeCluster
+) -> None:
+    go_on(live, 30, nodes=("node1", "node2"))
+    show(window.view, live.monitor)
+    window.view.navigator.open_incident(live.monitor.state.open_incidents[0])
+    go_on(live, 120)
+    window.panels.show_why()
+    assert window.panels.side.title.text() == "Why the cluster is healthy"
+
+
+async def test_open_incident_is_named_once_the_headline_is_about_something_else(
+    window: MainWindow, live: FakeCluster
+) -> None:
+    go_on(live, 30, nodes=("node1", "node2"))
+    show(window.view, live.monitor)
+    window.view.navigator.open_incident(live.monitor.state.open_incidents[0])
+    live.wait(30)
+    await loaded(window)
+    assert "node3" not in window.panels.header.headline.text
+    assert window.panels.why.text.plain_text.startswith("node3 ")

@@ -6,11 +6,13 @@ from hypothesis import strategies as st
 from PySide6.QtWidgets import QAbstractItemView, QApplication
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.qt.graphs.placed_graph import MIN_GRAPH_PX
+from helios_desktop.qt.graphs.placed_graph import FIRST_GRAPH_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import (
+    GOOD_ROWS,
     MIN_ROWS,
+    WANTED_ROWS,
     fit_graphs,
     graphs_px,
     share_height,
@@ -18,8 +20,9 @@ from helios_desktop.qt.window.layout import (
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.graphs.driver import drawn
-from tests.qt.user import choose_action
+from tests.qt.user import choose_action, click
 from tests.support.fakes import FakeCluster, show
+from tests.support.recordings import go_on
 from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected
 from tests.tools.gallery.stage import staged
@@ -106,3 +109,74 @@ async def test_lane_per_node_follows_the_height_until_the_user_chooses(
         assert charts.drawn[0].area.top() > (2 + count) * measures_for(1_280).lane
         choose_action(action)
         assert action.isChecked() is (count == 0)
+
+
+async def test_list_of_graphs_has_room_only_with_metrics_and_gives_way(watching: MainWindow, live: FakeCluster) -> None:
+    panels = watching.panels
+    watching.resize(1_280, 800)
+    QApplication.sendPostedEvents()
+    assert not panels.graph_list.isVisible()
+    live.frame("node1", "custom_metrics", {f"queue_{number}": {"type": "gauge", "value": 1} for number in range(40)})
+    go_on(live, 15)
+    watching.pacer.refresh()
+    assert panels.graph_list.isVisible()
+    click(panels.nodes.cards["node1"])
+    assert not panels.graph_list.isVisible()
+    watching.resize(2_560, 700)
+    for _level in range(3):  # of nested layouts
+        QApplication.sendPostedEvents()
+    assert panels.graph_list.isVisible()
+    assert panels.graph_list.height() <= panels.height() / 3
+
+
+async def test_timeline_has_its_ten_rows_in_a_tall_window(watching: MainWindow) -> None:
+    watching.resize(1_280, 1_080)
+    for _level in range(4):  # of nested layouts
+        QApplication.sendPostedEvents()
+    assert round(watching.panels.timeline.rows.viewport().height() / measures_for(1_280).row) == WANTED_ROWS
+
+
+async def test_long_notice_in_a_small_window_cuts_no_graph(watching: MainWindow) -> None:
+    panels = watching.panels
+    watching.resize(800, 560)
+    for _level in range(4):  # of nested layouts
+        QApplication.sendPostedEvents()
+    assert round(panels.timeline.rows.viewport().height() / measures_for(800).row) >= MIN_ROWS
+    panels.banner.show_error("The settings cannot be saved. " * 12)
+    for _level in range(4):  # of nested layouts
+        QApplication.sendPostedEvents()
+    assert panels.charts.height() <= panels.splitter.sizes()[0]
+
+
+@pytest.mark.parametrize(
+    ("second_px", "rows"),
+    [(OTHER_GRAPH_PX, MIN_ROWS), (OTHER_GRAPH_PX, GOOD_ROWS), (MIN_GRAPH_PX, 8), (400, WANTED_ROWS)],
+)
+def test_more_height_goes_to_timeline_and_graphs_in_turn(second_px: int, rows: int) -> None:
+    measures, plot_px = measures_for(1_280), (FIRST_GRAPH_PX + second_px) // 2
+    chips_px = measures.row + 6
+    assert share_height(graphs_px(2, plot_px) + chips_px + rows * measures.row, 2, measures) == (2, plot_px)
+
+
+@pytest.mark.parametrize(("width", "side_px"), [(1_140, 380), (1_500, 400)])
+async def test_side_panel_takes_at_most_a_third_by_default(watching: MainWindow, width: int, side_px: int) -> None:
+    watching.resize(width, 800)
+    click(watching.panels.nodes.cards["node1"])
+    QApplication.sendPostedEvents()
+    assert watching.panels.side.width() == side_px
+
+
+def test_second_graph_is_left_out_before_the_latency_gets_small() -> None:
+    assert fit_graphs(graphs_px(1, FIRST_GRAPH_PX), 2) == (1, FIRST_GRAPH_PX)
+    assert fit_graphs(graphs_px(1, MIN_GRAPH_PX), 2) == (1, MIN_GRAPH_PX)
+
+
+async def test_notice_does_not_move_the_graphs(watching: MainWindow) -> None:
+    watching.resize(1_280, 1_000)
+    heights = []
+    for notice in ("", "The settings cannot be saved.", "The settings cannot be saved. " * 12, ""):
+        watching.show_error(notice)
+        for _level in range(4):  # of nested layouts
+            QApplication.sendPostedEvents()
+        heights.append(watching.panels.charts.height())
+    assert heights == heights[:1] * 4

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from PySide6.QtCore import QPoint, Qt, QUrl
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QDialog, QMessageBox, QSplitter
+from PySide6.QtWidgets import QApplication, QDialog, QMessageBox, QSplitter
 
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
@@ -43,7 +43,6 @@ async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) ->
     assert not any(dialog.isVisible() for dialog in watching.findChildren(QDialog))
 
 
-@pytest.mark.slow
 async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow) -> None:
     panels = watching.panels
     watching.pacer.refresh()
@@ -68,7 +67,6 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
     assert side.width() == chosen < before - 40
 
 
-@pytest.mark.slow
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: FakeCluster) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
     show(watching.view, None)
@@ -77,3 +75,14 @@ async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, l
     assert watching.panels.banner.text == ""
     press(watching, "Esc")
     assert watching.panels.banner.text == "About this cluster."
+
+
+async def test_graphs_are_never_cut_by_the_timeline(watching: MainWindow) -> None:
+    panels = watching.panels
+    watching.resize(1_280, 1_000)
+    QApplication.sendPostedEvents()
+    drag(panels.splitter, QPoint(0, 1_000))
+    watching.resize(1_280, 600)
+    for _level in range(3):  # of nested layouts
+        QApplication.sendPostedEvents()
+    assert panels.charts.height() == pytest.approx(panels.splitter.sizes()[0], abs=5)

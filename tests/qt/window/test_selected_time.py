@@ -6,6 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
@@ -13,13 +15,14 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.state_at import members_at
 from helios_desktop.qt import navigator
 from helios_desktop.qt.navigator import LOADING, NOT_RECORDED, UNREADABLE
+from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.graphs.driver import drawn, latency_report, legend
-from tests.qt.user import click, click_row, press
-from tests.qt.window.steps import arrived, click_time, loaded
+from tests.qt.graphs.driver import drawn, latency_report, legend, place
+from tests.qt.user import click, click_link, click_row, fill, opened, press
+from tests.qt.window.steps import arrived, click_event, click_time, loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.recordings import NODES, begin, elect, go_on, written
+from tests.support.recordings import NODES, begin, elect, events_of, go_on, written
 from tests.support.waiting import until
 
 
@@ -269,3 +272,55 @@ async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: Main
     assert window.view.is_calm
     minute.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
     assert (window.view.health.headline, window.view.is_calm) == ("Healthy", False)
+
+
+async def test_related_event_selects_its_time_and_now_leads_back(window: MainWindow, recorded: FakeCluster) -> None:
+    path = await written(recorded)
+    (lost,), elected = events_of(path, "leader_lost"), events_of(path, "leader_change")[-1]
+    show(window.view, recorded.monitor)
+    await click_event(window, lost)
+    click_link(window.panels.inspector.text, f"event:{elected}")
+    assert window.view.navigator.selected_ns == recorded.monitor.log[elected].at_ns
+    click(window.panels.header.live)
+    assert (window.view.is_present, window.panels.side.isVisible()) == (True, False)
+
+
+async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow, live: FakeCluster) -> None:
+    go_on(live, 20)
+    elect(live)
+    go_on(live, 20, leader="node2", term=5, nodes=NODES[1:])
+    window.resize(1_280, 800)
+    show(window.view, live.monitor)
+    await loaded(window)
+    charts = drawn(window.panels.charts)
+    click(charts, place(charts, live.now_s - 8, 10))
+    await loaded(window)
+    (row,) = window.panels.timeline.rows.selected_rows()
+    assert row.text.startswith("node2 became leader")
+
+
+async def test_bookmark_leads_to_its_time(window: MainWindow, minute: FakeCluster) -> None:
+    click_time(window, START_S + 20)
+    press(window, "Ctrl+B")
+    dialog = await opened(window, NoteDialog)
+    fill(dialog.edit, "deploy")
+    click(dialog.save)
+    await until(lambda: window.panels.charts.notes)
+    click(window.panels.header.pause)
+    click(window.panels.header.search)
+    field = window.command_controller.palette.focusWidget()
+    QTest.keyClicks(field, "deploy")
+    QTest.keyClick(field, Qt.Key.Key_Return)
+    await arrived(window)
+    assert seen(window) == ("The cluster was healthy", "Leader", "720")
+
+
+async def test_event_of_an_earlier_run_is_explained_from_the_journal(window: MainWindow, recorded: FakeCluster) -> None:
+    first = events_of(await written(recorded), "leader_change")[0]
+    assert first < recorded.monitor.log.first
+    show(window.view, recorded.monitor)
+    await loaded(window)
+    window.panels.side.open("inspector")
+    window.panels.seek(first)
+    assert window.view.navigator.selected_ns == START_S * NS
+    assert "Related events" in window.panels.inspector.text.plain_text

@@ -144,7 +144,7 @@ async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(
     ):
         cluster.run(seconds, silent=failing, error="no status")
         await settle(window)
-        assert header.headline.warning == warning
+        assert header.heading.warning.text() == warning
         assert (window.panels.nodes.cards["node3"].card.cause == "no status") is bool(failing)
 
 

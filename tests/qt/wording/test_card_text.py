@@ -8,11 +8,12 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability
 from helios_desktop.core.model.messages import Snapshot
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.model.report import Capabilities, Measurement, Role, Sourced
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.card_text import Card, CardValue, cards_of
 from tests.support.fakes import NS, FakeCluster
+from tests.support.recordings import NODES, go_on
 
 
 def values_of(fake: FakeCluster) -> dict[str, CardValue]:
@@ -161,3 +162,60 @@ def test_leader_is_never_shown_behind_its_follower(live: FakeCluster) -> None:
         live.wait(1)
         live.status(node, commit=104_300)
         assert " ".join(values_of(live)["Commit"].text.split()) == f"{sign}104 300"
+
+
+@pytest.mark.parametrize(
+    ("later_s", "commit", "sign"),
+    [(3, 104_300, "≥ "), (3, 104_221, ""), (0.1, 104_300, "")],
+    ids=["older report", "idle cluster", "same period"],
+)
+def test_follower_has_a_lower_bound_only_if_its_older_report_would_look_like_lag(
+    live: FakeCluster, later_s: float, commit: int, sign: str
+) -> None:
+    live.now_s += later_s
+    live.status("node1", commit=commit)
+    live.tick()
+    state = live.monitor.state
+    caught_up = replace(state, nodes={**state.nodes, "node2": replace(state.nodes["node2"], lag=0)})
+    shown = {value.label: " ".join(value.text.split()) for value in follower(caught_up).values}
+    assert shown["Commit"] == shown["Applied"] == f"{sign}104 221"
+
+
+def test_member_without_a_commit_index_does_not_change_that_of_the_leader(live: FakeCluster) -> None:
+    live.frame("node2", "status", {"node_id": "node2", "state": "Follower", "term": 4, "leader": "node1"})
+    live.wait(1)
+    assert values_of(live)["Commit"].text.split() == ["104", "221"]
+
+
+def test_leader_without_a_commit_index_does_not_change_that_of_a_follower(live: FakeCluster) -> None:
+    live.wait(3)
+    live.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 4, "leader": "node1"})
+    live.wait(1)
+    shown = {value.label: value.text for value in follower(live.monitor.state).values}
+    assert shown["Commit"].split() == ["104", "221"]
+
+
+@pytest.mark.parametrize(
+    ("leaders", "shown"),
+    [
+        (("node1", "node1"), "Not responding"),
+        (("node2", "node2"), "Not responding, leader"),
+        (("node2", ""), "Not responding, was leader"),
+        (("", ""), "Not responding"),
+    ],
+)
+def test_card_of_a_silent_member_says_if_it_is_the_last_leader(
+    fake: FakeCluster, leaders: tuple[str, str], shown: str
+) -> None:
+    for node in NODES:
+        fake.phase(node, Phase.LIVE)
+    go_on(fake, 10, leader=leaders[0])
+    go_on(fake, 30, leader=leaders[1], nodes=("node1", "node3"))
+    assert follower(fake.monitor.state).state == shown
+
+
+def test_unknown_role_is_shown_as_its_server_wrote_it(live: FakeCluster) -> None:
+    live.frame("node2", "status", {"node_id": "node2", "state": "Witness", "term": 4})
+    live.wait(1)
+    card = follower(live.monitor.state)
+    assert (card.state, card.is_past) == ("Witness", False)

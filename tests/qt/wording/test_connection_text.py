@@ -8,7 +8,13 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.failures import explain
-from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
+from helios_desktop.qt.wording.connection_text import (
+    active_observers,
+    connection_summary,
+    needs_sign_in,
+    shown_level,
+    warning_text,
+)
 from tests.core.cluster.checkpoints import packed
 from tests.support.fakes import NS, FakeCluster
 
@@ -122,3 +128,19 @@ def test_checkpoint_of_another_version_without_a_phase_is_not_connecting() -> No
     seen = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
     state = restore_foreign(packed({"now_ns": 1, "observers": {"a": {"source": "etcd", "seen": seen}}}))
     assert connection_summary(state, 1).text == "Connection unknown"
+
+
+def test_error_before_the_first_status_is_a_warning_also_without_that_subscription(fake: FakeCluster) -> None:
+    fake.phase("node1", Phase.LIVE)
+    fake.sent_subscribe("node1", frozenset({Topic.LATENCY}))
+    fake.frame("node1", "error", {"error": "disk full"})
+    assert warning_text(fake.monitor.state, fake.now_ns) == "node1 reported an error: disk full."
+
+
+def test_cluster_is_amber_only_once_every_gateway_has_failed_or_is_silent(fake: FakeCluster) -> None:
+    fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    fake.phase("node2", Phase.LIVE)
+    assert shown_level(fake.monitor.state, fake.monitor.state.health) is Health.UNKNOWN
+    fake.status("node2")
+    fake.wait(60)
+    assert shown_level(fake.monitor.state, fake.monitor.state.health) is Health.DEGRADED
