@@ -72,7 +72,7 @@ def three_free_ports() -> int:
 async def running_example(folder: Path, *arguments: str) -> AsyncIterator[Example]:
     """Start it with its data in `folder`, and wait until writes work or it has ended."""
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, EXAMPLE, "--port", str(three_free_ports()), *arguments),
+        *(sys.executable, str(EXAMPLE), "--port", str(three_free_ports()), *arguments),
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.STDOUT,
         env=os.environ | {"TMPDIR": str(folder), "PYTHONUNBUFFERED": ""},
