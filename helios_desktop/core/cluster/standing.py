@@ -89,9 +89,14 @@ def stands(state: ClusterState) -> bool:
         0
         <= state.now_ns - min(wrote_ns, observer.freshness.last_status_ns or 0)
         <= observer.capabilities.status_period_ns + JITTER_NS
-        and (observer.report.contacts is None or state.now_ns - observer.report.contacts.at_ns <= observer.valid_ns)
+        and not _have_contacts_just_expired(observer, state.now_ns)
         for observer in state.observers.values()
     )
+
+
+def _have_contacts_just_expired(observer: ObserverState, now_ns: int) -> bool:
+    contacts = observer.report.contacts
+    return contacts is not None and observer.valid_ns < now_ns - contacts.at_ns <= 2 * observer.valid_ns
 
 
 def carry_forward(state: ClusterState) -> ClusterState:

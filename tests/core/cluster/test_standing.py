@@ -207,6 +207,17 @@ def test_last_contact_of_a_peer_is_judged_as_at_every_tick(quiet_s: int, watched
     assert share_skipped(driver.observations) > 0
 
 
+def test_contacts_that_expired_long_ago_are_no_news() -> None:
+    driver = FoldDriver(*THREE)
+    for period in range(20):
+        driver.beat(commit=100 + 50 * period)
+        if period < 6:
+            peers = (peer(node) | {"last_contact_unix": driver.now_ns // NS} for node in THREE[1:])
+            driver.frame("node1", "latency", latency(*peers))
+        driver.wait(5)
+    assert standing.stands(driver.state)
+
+
 def test_leader_without_a_name_is_judged_as_at_every_tick() -> None:
     driver = FoldDriver(*THREE[1:])
     for period in range(18):
