@@ -397,6 +397,8 @@ class BlindSpan(Struct, frozen=True, gc=False):
 
     since_ns: EpochNs
     until_ns: EpochNs | None = None
+    is_refused: bool = False
+    """All servers have refused connections, so the monitor's own network worked."""
 
 
 class RoleSpan(Struct, frozen=True, gc=False):

@@ -51,7 +51,7 @@ from helios_desktop.core.model.health import (
     Writes,
 )
 from helios_desktop.core.model.incident import Votes
-from helios_desktop.core.model.observation import MONITOR, Kind, Observation
+from helios_desktop.core.model.observation import MONITOR, Cause, Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
@@ -274,8 +274,10 @@ def _with_blind_spans(state: ClusterState) -> ClusterState:
     is_open = bool(spans) and spans[-1].until_ns is None
     if any(not observer.freshness.is_stale for observer in state.observers.values()):
         return (
-            replace(state, blind_spans=(*spans[:-1], BlindSpan(spans[-1].since_ns, state.now_ns))) if is_open else state
+            replace(state, blind_spans=(*spans[:-1], replace(spans[-1], until_ns=state.now_ns))) if is_open else state
         )
+    if is_open and {observer.connection.failure for observer in state.observers.values()} == {Cause.REFUSED}:
+        return replace(state, blind_spans=(*spans[:-1], replace(spans[-1], is_refused=True)))
     last_ns = max((observer.freshness.last_status_ns or 0 for observer in state.observers.values()), default=0)
     if is_open or not last_ns:
         return state

@@ -244,7 +244,7 @@ def _downtimes(evidence: Evidence) -> dict[str, Outage]:
             if state.outages and (seen := state.outages[-1]).lasted_ns > change.after_ns:
                 found[change.node] = Outage(seen.began_ns, min(seen.lasted_ns, until_ns))
         elif opened_ns - started.value <= _RECONNECT_NS and all(
-            span.until_ns and span.until_ns - started.value <= _STARTUP_NS for span in blind
+            span.is_refused or (span.until_ns and span.until_ns - started.value <= _STARTUP_NS) for span in blind
         ):
             found[change.node] = Outage((change.after_ns - margin_ns, change.after_ns + margin_ns), until_ns)
     return found

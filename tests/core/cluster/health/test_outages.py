@@ -101,6 +101,19 @@ def test_restarts_while_the_monitor_was_cut_off_prove_no_outage(uptime_after_s: 
     assert not cluster.state.outages
 
 
+@pytest.mark.parametrize("nodes", [THREE[:1], THREE, FIVE])
+def test_cluster_that_refused_connections_had_an_outage_although_the_monitor_retried_late(
+    nodes: tuple[str, ...],
+) -> None:
+    cluster = running_for_a_day(nodes, writes=0)
+    cluster.fail(nodes, Cause.REFUSED)
+    cluster.run(120)
+    come_back(cluster, nodes, uptime_s=25)
+    cluster.run(10)
+    (outage,) = cluster.state.outages
+    assert_is_proved(outage, 30, 125)
+
+
 def test_restarts_one_after_another_prove_no_outage() -> None:
     cluster = running_for_a_day(writes=0)
     for node in THREE[1:]:
