@@ -82,12 +82,13 @@ class GraphsPanel(GraphCanvas):
     def _range_changed(self) -> None:
         self._point_at(None)
         self.redraw()
-        self._settled.start()
+        self._settled.stop()
+        if self.view.navigator.incident is None:  # the rows stay while the user steps through incidents
+            self._settled.start()
 
     def _announce_range(self) -> None:
         selected = self.range.selected
-        # The rows stay while the user steps through incidents.
-        if selected != self._announced and self.view.navigator.incident is None:
+        if selected != self._announced:
             self._announced = selected
             self.range_selected.emit(None if selected is None else tuple(round(at_s * NS) for at_s in selected))
 

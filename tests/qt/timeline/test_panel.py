@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterable
 
 import pytest
-from PySide6.QtCore import QEvent, QPoint, QPointF, Qt
+from PySide6.QtCore import QEvent, QPoint, QPointF, Qt, QTimer
 from PySide6.QtGui import QFont, QFontMetricsF, QGuiApplication, QMouseEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QMenu
@@ -189,6 +189,15 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Window
         # mypy cannot infer the type of a lambda with a default.
         await until(lambda row=row: side.is_open("why" if row.incident else "inspector"))  # type: ignore[misc]
     assert any(row.incident for row in rows)
+
+
+async def test_quick_step_over_an_incident_does_not_limit_the_rows_to_its_range(past: WindowDriver) -> None:
+    charts, navigator = past.window.panels.charts, past.window.view.navigator
+    navigator.open_incident(past.panel.incidents()[0], past.fake.now_ns - 1)
+    assert charts.range.selected is not None
+    past.window.panels.side.close_page()
+    await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in charts.findChildren(QTimer)))
+    assert past.panel.query.filter.until_ns is None
 
 
 async def test_previous_incident_is_opened_and_its_row_selected(past: WindowDriver) -> None:
