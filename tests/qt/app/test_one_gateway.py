@@ -196,6 +196,7 @@ async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
     dialog.form.keep.setChecked(keeps_password)
     click(dialog.accept_button)
     await until(lambda: window.view.live not in (None, monitor) and "Recording started" in timeline(window))
+    await until(says(host, "stage1 is leader in term 5"))
     assert [(cluster.monitor or monitor).recording_path == journal for cluster in host.opened] == [False]
     assert "Failed to retrieve" not in timeline(window)
 
