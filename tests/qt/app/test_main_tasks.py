@@ -46,9 +46,14 @@ async def guide(host: WindowHost) -> AsyncIterator[GuideServer]:
 
 
 async def push_examples(guide: GuideServer, window: MainWindow) -> None:
+    changes: dict[str, dict[str, object]] = {
+        "peer_change": {"peers": ["node2", "node3", "node4"]},
+        "state_change": {"term": 6},
+    }
     for message_type, data in EXAMPLES.items():
+        # The regular status can be sent during any `await`, and must never contradict an earlier message.
+        guide.status |= changes.get(message_type, {})
         await guide.push(message_type, data)
-    guide.status |= {"term": 6, "peers": ["node2", "node3", "node4"]}
     await until(lambda: window.panels.header.headline.text == "node1 is leader in term 6")
 
 
