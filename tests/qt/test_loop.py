@@ -308,3 +308,11 @@ def test_logout_of_windows_waits_for_the_cleanup() -> None:
                 await asyncio.to_thread(print, "left cleanly", flush=True)
     """)
     assert (ended.returncode, ended.stdout) == (0, "left cleanly\n"), ended.stderr
+
+
+@pytest.mark.slow
+def test_variables_that_name_another_binding_are_ignored() -> None:
+    code = "from helios_desktop.qt import load_qt; load_qt(); import qasync, pyqtgraph"
+    subprocess.run(
+        [sys.executable, "-c", code], env=os.environ | {"QT_API": "pyqt5", "PYQTGRAPH_QT_LIB": "PyQt5"}, check=True
+    )

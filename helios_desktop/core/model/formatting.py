@@ -23,7 +23,21 @@ MB: Final = 1_000_000
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB")
 _SPACE_AFTER_DIGIT: Final = re.compile(rf"(?<=\d){NO_BREAK_SPACE}")
 _MINUS_BEFORE_DIGIT: Final = re.compile(rf"{_MINUS}(?=\d)")
-_MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
+_MONTHS: Final = (
+    "January",
+    "February",
+    "March",
+    "April",
+    "May",
+    "June",
+    "July",
+    "August",
+    "September",
+    "October",
+    "November",
+    "December",
+)
+"""`strftime` would translate them, because Qt sets the locale of the process."""
 
 
 def plain_numbers(text: str) -> str:
@@ -245,7 +259,7 @@ def date_text(at_ns: EpochNs, zone: Zone) -> str:
 def day_text(at_ns: EpochNs, zone: Zone) -> str:
     """Return a day like `22 Nov`. A `zone` of None is local time."""
     at = moment(at_ns, zone)
-    return f"{at.day} {_MONTHS[at.month - 1]}"
+    return f"{at.day} {_MONTHS[at.month - 1][:3]}"
 
 
 def minute_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False) -> str:
@@ -408,9 +422,13 @@ class TimeFormatter:
         """
         first, last = self.moment(self._since_ns), self.moment(self._until_ns)
         clock = "%H:%M" if self._until_ns - self._since_ns >= 300 * NS else "%H:%M:%S"
-        end = f"{last:{clock}}" if first.date() == last.date() else f"{last.day} {last:%B %Y}, {last:{clock}}"
+        end = (
+            f"{last:{clock}}"
+            if first.date() == last.date()
+            else f"{last.day} {_MONTHS[last.month - 1]} {last.year}, {last:{clock}}"
+        )
         year = "" if first.date() != last.date() and first.year == last.year else f" {first.year}"
-        since = f"{first.day} {first:%B}{year}, {first:{clock}}"
+        since = f"{first.day} {_MONTHS[first.month - 1]}{year}, {first:{clock}}"
         if self._has_offsets:
             since += f" {_offset(first)}"
         return f"{since} to {end} {_offset(last)}"

@@ -24,6 +24,8 @@ NS: Final = 1_000_000_000
 NS_PER_MS: Final = 1_000_000
 MINUTE_NS: Final = 60 * NS
 DAY_NS: Final = 86_400 * NS
+MAX_TIME_NS: Final = 2**62
+"""The limit for what a user types. As a time, this is in the year 2116; as a duration, 146 years."""
 ZERO_TIME_S = -62_135_596_800
 """Go's zero time, 0001-01-01T00:00:00Z, in seconds since the epoch. A gateway sends it for "never"."""
 

@@ -8,15 +8,13 @@ from decimal import Decimal
 from typing import Final
 
 from helios_desktop.core.model.formatting import moment
-from helios_desktop.core.model.timestamps import NS, EpochNs, parse_timestamp
+from helios_desktop.core.model.timestamps import MAX_TIME_NS, NS, EpochNs, parse_timestamp
 
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
 _PART: Final = re.compile(r"(\d+(?:\.\d+)?)([smhd]?)", re.ASCII)
 _CLOCK: Final = re.compile(r"(\d\d?):(\d\d)(?::(\d\d))?", re.ASCII)
 _UNITS_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
 _SHORTEST_DAY_NS: Final = 22 * 3600 * NS
-_MAX_NS: Final = 2**62
-"""As a time, this is in the year 2116; as a duration, 146 years."""
 
 
 class InstantError(ValueError):
@@ -51,7 +49,7 @@ def parse_span(text: str) -> int:
     span_ns = 0
     if _SPAN.fullmatch(text):
         span_ns = round(sum(Decimal(count) * _UNITS_S[unit] * NS for count, unit in _PART.findall(text)))
-    if not 0 < span_ns < _MAX_NS:
+    if not 0 < span_ns < MAX_TIME_NS:
         raise InstantError(f"Invalid duration “{text}”: use 90s, 30m or 1h30m.")
     return span_ns
 
@@ -73,7 +71,7 @@ def parse_instant(text: str) -> Instant:
         if hour < 24 and minute < 60 and second < 60:
             return TimeOfDay(hour, minute, second)
     at_ns = parse_timestamp(text)
-    if at_ns is None or abs(at_ns) > _MAX_NS:
+    if at_ns is None or abs(at_ns) > MAX_TIME_NS:
         raise InstantError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
     return at_ns
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity, types_of
-from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp
+from helios_desktop.core.model.timestamps import MAX_TIME_NS, format_timestamp, parse_timestamp
 from helios_desktop.core.model.topics import Topic
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
@@ -198,6 +198,6 @@ def _parse_time(key: str, text: str) -> int:
     # A date, or a time without a zone, is in UTC.
     for suffix in ("", "Z", ":00Z", "T00:00:00Z"):
         at_ns = parse_timestamp(text + suffix)
-        if at_ns is not None:
+        if at_ns is not None and abs(at_ns) <= MAX_TIME_NS:
             return at_ns
     raise FilterTextError(f"“{key}:” needs a time such as 2026-12-23T03:12:09Z.")

@@ -13,7 +13,6 @@ from PySide6.QtGui import QWheelEvent
 from PySide6.QtWidgets import (
     QCheckBox,
     QComboBox,
-    QDoubleSpinBox,
     QLineEdit,
     QPushButton,
     QWidget,
@@ -22,7 +21,7 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.config.setting_schema import Setting, initial_value, split_annotated
 from helios_desktop.qt.style.style_sheet import GAP, SPACE
 from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.fields import Segments, Switch
+from helios_desktop.qt.widgets.fields import NumberField, Segments, Switch
 from helios_desktop.qt.widgets.labels import make_label
 
 _WIDTH_PX: Final = 200
@@ -87,12 +86,6 @@ class _Combo(QComboBox):
         event.ignore()
 
 
-class _Spin(QDoubleSpinBox):
-    def wheelEvent(self, event: QWheelEvent) -> None:
-        """Let the page scroll instead."""
-        event.ignore()
-
-
 def _switch(on_change: OnChange) -> Control:
     box = Switch()
     box.clicked.connect(on_change)
@@ -106,7 +99,7 @@ def _choice(values: Sequence[str], titles: Mapping[str, str], on_change: OnChang
 
 
 def _number(minimum: float | None, maximum: float | None, digits: int, unit: str, on_change: OnChange) -> Control:
-    spin = _Spin()
+    spin = NumberField()
     spin.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
     spin.setDecimals(digits)
     spin.setRange(-_NO_LIMIT if minimum is None else minimum, _NO_LIMIT if maximum is None else maximum)

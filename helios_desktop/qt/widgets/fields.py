@@ -1,15 +1,28 @@
 """Input widgets: segments, switches, and fields for a colour and a search."""
 
+import re
 from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
-from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QIcon, QPainter, QPaintEvent, QPen, QPixmap
+from PySide6.QtCore import QLocale, QPointF, QRectF, QSize, Qt, Signal
+from PySide6.QtGui import (
+    QColor,
+    QFont,
+    QFontMetricsF,
+    QIcon,
+    QPainter,
+    QPaintEvent,
+    QPen,
+    QPixmap,
+    QValidator,
+    QWheelEvent,
+)
 from PySide6.QtWidgets import (
     QButtonGroup,
     QCheckBox,
     QColorDialog,
+    QDoubleSpinBox,
     QFrame,
     QMenu,
     QPushButton,
@@ -79,7 +92,11 @@ class Switch(QCheckBox):
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the track, filled if it is on, and the knob."""
-        painter, theme = QPainter(self), theme_of(self)
+        with QPainter(self) as painter:
+            self._paint(painter)
+
+    def _paint(self, painter: QPainter) -> None:
+        theme = theme_of(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         room = QRectF(0.5, (self.height() - 18) / 2 + 0.5, _TRACK.width() - 1, 17)
         is_on = self.isChecked()
@@ -136,3 +153,26 @@ def _swatch(colour: str) -> QIcon:
     pixmap = QPixmap(_SWATCH_PX, _SWATCH_PX)
     pixmap.fill(QColor(colour))
     return QIcon(pixmap)
+
+
+class NumberField(QDoubleSpinBox):
+    """A spin box with a decimal point in every locale, like all numbers in the window. A typed comma becomes one."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.setLocale(QLocale.c())
+
+    def validate(self, input: str, pos: int) -> tuple[QValidator.State, str, int]:
+        """Keep each digit and separator that is typed. Qt would drop a key that does not fit, and read 1.5 as 15.
+
+        If the finished text is no allowed number, the field returns to its last value.
+        """
+        text = input.replace(",", ".")
+        state, _text, _pos = super().validate(text, pos)
+        if state is QValidator.State.Invalid and re.fullmatch(r"[\d.]*", text):
+            state = QValidator.State.Intermediate
+        return state, text, pos
+
+    def wheelEvent(self, event: QWheelEvent) -> None:
+        """Let the page scroll instead."""
+        event.ignore()
