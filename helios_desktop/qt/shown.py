@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
@@ -68,6 +69,13 @@ def source_of(shown: Shown) -> Monitor | Replay | None:
     """Return the open replay, otherwise the monitor of the live cluster; None if there is neither."""
     content = content_of(shown)
     return content.replay if isinstance(content, File) else content.monitor if content else None
+
+
+def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -> bool:
+    """Return whether two sources have one history, as a cluster has before and after signing in again."""
+    if source is None or other is None or source.recording_path != other.recording_path:
+        return False
+    return source.recording_path is not None or source.config == other.config
 
 
 # Transitions

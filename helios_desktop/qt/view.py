@@ -26,9 +26,10 @@ from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
 from helios_desktop.core.timeline.hindsight import Hindsight, hindsight
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.navigator import LOADING, UNREADABLE, Navigator, is_same_cluster
-from helios_desktop.qt.shown import Page, Shown, source_of
+from helios_desktop.qt.navigator import LOADING, UNREADABLE, Navigator
+from helios_desktop.qt.shown import Page, Shown, is_same_cluster, source_of
 from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.wording.connection_text import connection_summary
 
 _EMPTY_STATE = ClusterState()
@@ -48,7 +49,6 @@ class ViewContext(QObject):
 
     Attributes:
         navigator: Changes what is shown.
-        node: The ID of the node whose details are open, if any. Change it with `open_node`.
         description: Describes `incident`; None if no incident is shown. Change it with `show_description`.
         periods: The `Timeline.periods` of the shown cluster; None until they are read.
     """
@@ -61,8 +61,6 @@ class ViewContext(QObject):
     """Precedes `source_changed` if that is another cluster. Selections and filters end, being about the old one."""
     appearance_changed = Signal()
     """The theme, the time format or the machine's time zone has changed."""
-    node_changed = Signal()
-    """The user opened or closed a node."""
     subscriptions_requested = Signal()
     """The user clicked on "Turned off", which opens the subscriptions."""
     file_written = Signal(str, object)
@@ -84,7 +82,6 @@ class ViewContext(QObject):
         self.navigator.changed.connect(self._follow)
         self.navigator.time_selected.connect(self.time_changed)
         self.navigator.arrived.connect(self.time_changed)
-        self.node: str | None = None
         self.description: IncidentDescription | None = None
         self.periods: Sequence[Row] | None = None
         self._without_periods = LOADING
@@ -103,7 +100,6 @@ class ViewContext(QObject):
         old, new = source_of(before), self.source
         if old is not None and not is_same_cluster(old, new):
             self.periods, self._without_periods = None, LOADING
-            self.open_node(None)
             self.leaving_cluster.emit()
         if old is not new:
             self.source_changed.emit()
@@ -160,11 +156,15 @@ class ViewContext(QObject):
         """Whether the shown source has measurements to plot. False for a cluster that is known from log files."""
         return self.latest.reports_replication
 
-    def open_node(self, node: str | None) -> None:
-        """Open the details of the node with this ID; None closes them. Emit `node_changed` if that is a change."""
-        if node != self.node:
-            self.node = node
-            self.node_changed.emit()
+    @property
+    def viewpoint(self) -> Viewpoint:
+        """What the user looks at. Change it with `navigator`."""
+        return self.navigator.viewpoint
+
+    @property
+    def node(self) -> str | None:
+        """The ID of the node that the user has opened, if any."""
+        return self.viewpoint.node
 
     @property
     def incident(self) -> Incident | None:
@@ -206,6 +206,11 @@ class ViewContext(QObject):
         if (selected := self.navigator.selected) is None:
             return ""
         return selected.problem if selected.state is None else self._without_periods if self.periods is None else ""
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether the selected time is still being read. Widgets keep their old values meanwhile, dimmed."""
+        return self.missing == LOADING
 
     @property
     def state(self) -> ClusterState:

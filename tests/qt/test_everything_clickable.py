@@ -81,22 +81,22 @@ class Visit:
             cluster.demo = self._demo
             navigator.show(cluster)
             navigator.go_live()
-            window.view.open_node(None)
+            window.view.navigator.open_node(None)
         if state in ("live", "fault", "paused", "file"):
-            panels.side.hide()
+            window.view.navigator.open_page(None)
         window.showNormal()
         window.activateWindow()  # a later activation would hide a tool tip
         events = list(enumerate(monitor.log.events(0), monitor.log.first))
         match state:
             case "faults":
-                panels.side.open("demo")
+                window.view.navigator.open_page("demo")
             case "why":
                 panels.show_why()
             case "node":
-                window.view.open_node("node1")
+                window.view.navigator.open_node("node1")
             case "event":
                 panels.seek(next(number for number, event in events if event.type == "leader_change"))
-                panels.side.open("inspector")
+                window.view.navigator.open_page("inspector")
             case "paused":
                 navigator.pause()
                 panels.splitter.setSizes([1, 1_000])

@@ -81,6 +81,7 @@ async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[Fake
     hidden_window.view.set_appearance(DARK, TimeStyle.UTC)
     hidden_window.resize(1_280, 800)
     hidden_window.show()
+    hidden_window.panels.charts.range.length_s = 180  # the data fill the plots
     show(hidden_window.view, fake.monitor)
     await settle(hidden_window)
     yield fake
@@ -305,6 +306,7 @@ async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> N
     await tour.choose("node2")
     user.click(header.nodes)
     await tour.after("all nodes")
+    click_row(window, "3 times")  # so that there is something to scroll
     user.turn_wheel(rows.viewport(), -1)
     night.frame("node1", "error", {"error": "out of memory"})
     await tour.after("a row arrives while the list is scrolled")

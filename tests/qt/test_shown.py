@@ -13,6 +13,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt import shown
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, Shown
+from helios_desktop.qt.viewpoint import Viewpoint
 from tests.support.fakes import FakeCluster
 
 
@@ -73,7 +74,7 @@ CELLS = [(row[0], name, after) for row in ROWS for name, after in zip(HEAD[1:], 
 @pytest.mark.parametrize(("before", "transition", "after"), CELLS)
 def test_transition(before: str, transition: str, after: str) -> None:
     navigator = Navigator()
-    navigator.shown = VALUES[before]
+    navigator.viewpoint = Viewpoint(VALUES[before])
     TRANSITIONS[transition](navigator)
     assert navigator.shown == VALUES[before if after == "=" else after]
 

@@ -7,7 +7,7 @@ for a user, and a control that is hidden, covered or disabled does not get them.
 from pathlib import Path
 from typing import TypeVar
 
-from PySide6.QtCore import QModelIndex, QPoint, QPointF, Qt
+from PySide6.QtCore import QEvent, QModelIndex, QPoint, QPointF, Qt
 from PySide6.QtGui import QAction, QKeySequence, QTextCursor, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
@@ -67,6 +67,11 @@ def point(widget: QWidget, at: QPoint | None = None) -> None:
     """Move the pointer to a point of a widget."""
     place = _place(widget, at)
     QTest.mouseMove(widget.window().windowHandle(), place)
+
+
+def leave(widget: QWidget) -> None:
+    """Move the pointer out of the window of a widget."""
+    QApplication.sendEvent(widget.window().windowHandle(), QEvent(QEvent.Type.Leave))
 
 
 def double_click(widget: QWidget, at: QPoint | None = None) -> None:

@@ -34,6 +34,7 @@ from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.timeline.row import event_row
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
@@ -246,3 +247,9 @@ def view_of(fake: FakeCluster, times: TimeStyle = TimeStyle.UTC) -> ViewContext:
     view = ViewContext(DARK, times)
     show(view, fake.monitor)
     return view
+
+
+def select_event(view: ViewContext, number: int) -> None:
+    """Select the row of an event that is in memory, but not its time."""
+    assert view.source is not None
+    view.navigator.select_time(view.navigator.selected_ns, event_row(number, view.source.log[number]))

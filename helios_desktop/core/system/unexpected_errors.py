@@ -16,7 +16,7 @@ _log = logging.getLogger(__name__)
 
 
 class ErrorReporter:
-    """Logs unexpected exceptions, and notifies the user once per distinct error.
+    """Logs unexpected exceptions and notifies the user, once per distinct error.
 
     Enter `installed` to report uncaught exceptions, and set `handle_loop_error` as the event loop's exception handler.
 
@@ -29,16 +29,17 @@ class ErrorReporter:
         self._reported: set[str] = set()
 
     def report(self, error: BaseException | None) -> None:
-        """Log an error with its traceback, and notify the user once per distinct `error_identity`.
+        """Log an error with its traceback and notify the user, once per distinct `error_identity`.
 
+        An error in code that paints occurs in every frame, and would push everything else out of the log.
         None, `SystemExit` and `KeyboardInterrupt` are ignored.
         """
         if error is None or isinstance(error, (SystemExit, KeyboardInterrupt)):
             return
-        _log.error("unhandled error", exc_info=error)
         identity = error_identity(error)
         if identity not in self._reported:
             self._reported.add(identity)
+            _log.error("unhandled error", exc_info=error)
             self._notify(f"Internal error ({error_kind(error)}): the details are in {log_path()}.")
 
     def handle_loop_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

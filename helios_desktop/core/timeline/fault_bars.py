@@ -53,6 +53,12 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
     ]
 
 
+def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
+    """Return the row of the fault or outage whose bar covers a time. Of several, return the one that began last."""
+    covering = (row for row in periods if row.covers(at_ns) and _has_bar(row))
+    return max(covering, key=attrgetter("at_ns"), default=None)
+
+
 def unusual_spans(periods: Iterable[Row]) -> list[tuple[float, float]]:
     """Return start and end of each fault and each rise in latency, in epoch seconds. *Usually* leaves them out."""
     rows = (row for row in periods if row.type == "latency_rise" or _has_bar(row))

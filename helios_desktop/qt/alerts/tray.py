@@ -128,26 +128,25 @@ def level_icon(level: Health) -> QIcon:
 def _level_pixmap(level: Health, size_px: int) -> QPixmap:
     pixmap = QPixmap(size_px, size_px)
     pixmap.fill(Qt.GlobalColor.transparent)
-    painter = QPainter(pixmap)
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    painter.scale(size_px / 16, size_px / 16)
-    painter.setPen(Qt.PenStyle.NoPen)
-    painter.setBrush(TILE)
-    painter.drawRoundedRect(QRectF(0, 0, 16, 16), 3.5, 3.5)
-    colour = DARK.level_colour(level)
-    painter.setBrush(colour)
-    match level:
-        case Health.HEALTHY:
-            painter.drawEllipse(QPointF(8, 8), 4.2, 4.2)
-        case Health.DEGRADED:
-            painter.drawPolygon(QPolygonF([QPointF(8, 2.8), QPointF(13.2, 12.4), QPointF(2.8, 12.4)]))
-        case Health.CRITICAL:
-            painter.setPen(QPen(colour, 2.6, c=Qt.PenCapStyle.RoundCap))
-            painter.drawLine(QPointF(4.4, 4.4), QPointF(11.6, 11.6))
-            painter.drawLine(QPointF(11.6, 4.4), QPointF(4.4, 11.6))
-        case Health.UNKNOWN:
-            painter.setBrush(Qt.BrushStyle.NoBrush)
-            painter.setPen(QPen(colour, 1.6, Qt.PenStyle.DotLine))
-            painter.drawEllipse(QPointF(8, 8), 4.2, 4.2)
-    painter.end()
+    with QPainter(pixmap) as painter:
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        painter.scale(size_px / 16, size_px / 16)
+        painter.setPen(Qt.PenStyle.NoPen)
+        painter.setBrush(TILE)
+        painter.drawRoundedRect(QRectF(0, 0, 16, 16), 3.5, 3.5)
+        colour = DARK.level_colour(level)
+        painter.setBrush(colour)
+        match level:
+            case Health.HEALTHY:
+                painter.drawEllipse(QPointF(8, 8), 4.2, 4.2)
+            case Health.DEGRADED:
+                painter.drawPolygon(QPolygonF([QPointF(8, 2.8), QPointF(13.2, 12.4), QPointF(2.8, 12.4)]))
+            case Health.CRITICAL:
+                painter.setPen(QPen(colour, 2.6, c=Qt.PenCapStyle.RoundCap))
+                painter.drawLine(QPointF(4.4, 4.4), QPointF(11.6, 11.6))
+                painter.drawLine(QPointF(11.6, 4.4), QPointF(4.4, 11.6))
+            case Health.UNKNOWN:
+                painter.setBrush(Qt.BrushStyle.NoBrush)
+                painter.setPen(QPen(colour, 1.6, Qt.PenStyle.DotLine))
+                painter.drawEllipse(QPointF(8, 8), 4.2, 4.2)
     return pixmap

@@ -7,10 +7,11 @@ import tempfile
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QBuffer, QSettings
+from PySide6.QtCore import QBuffer, QSettings, QTimer
 from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
@@ -125,7 +126,9 @@ async def _main(
         if not is_offscreen:
             program.ask_for = window.questions.ask_for
         notifications = AlertController(app, program, window, settings)
-        asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.show_error).handle_loop_error)
+        # The error can occur while Qt paints, when the layout must not change.
+        errors = ErrorReporter(lambda text: QTimer.singleShot(0, window, partial(window.show_error, text)))
+        asyncio.get_running_loop().set_exception_handler(errors.handle_loop_error)
         requests = Tasks()
 
         async def shut_down() -> None:

@@ -1,5 +1,6 @@
 """Connects the window to the program: opens and closes clusters and recordings."""
 
+from collections.abc import Awaitable
 from functools import partial
 from pathlib import Path
 
@@ -87,7 +88,7 @@ class WindowHost:
             DemoError: The demo cannot be started.
         """
         try:
-            self._navigator.show(await self._program.fleet.open_demo())
+            await self._show(self._program.fleet.open_demo())
         except OSError as error:
             raise DemoError(why_no_demo(error)) from error
 
@@ -110,7 +111,13 @@ class WindowHost:
             self.window.panels.charts.range.show_everything()
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
             await fleet.close(replaced)  # it would go on recording the new cluster
-        self._navigator.show(await fleet.open(config))
+        await self._show(fleet.open(config))
+
+    async def _show(self, opening: Awaitable[OpenCluster]) -> None:
+        has_gone_back = self._navigator.begin_loading()
+        cluster = await opening
+        if not has_gone_back():
+            self._navigator.show(cluster)
 
     def _ask_if_login_is_required(self, monitor: Monitor) -> None:
         """Open the dialog if the first attempt to connect without credentials is refused."""
@@ -134,18 +141,22 @@ class WindowHost:
         Raises:
             RecordingError: The files cannot be read.
         """
-        window = self.window
+        window, has_gone_back = self.window, self._navigator.begin_loading()
+
+        def is_unwanted() -> bool:
+            return window.is_closed or has_gone_back()
+
         path = recording = only_recording(paths)
         try:
             if path is None:
                 read = partial(as_recording, paths, self._program.scratch)
-                path = await ProgressDialog("Reading logs", window).run(read, lambda: window.is_closed)
+                path = await ProgressDialog("Reading logs", window).run(read, is_unwanted)
             dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
-            run = partial(dialog.run, should_stop=lambda: window.is_closed)
+            run = partial(dialog.run, should_stop=is_unwanted)
             replay, warning = await self._opener.open(path, self._program.now_ns(), reanalyzes=reanalyzes, run=run)
         except CancelledError:
             return
-        if not window.is_closed:
+        if not is_unwanted():
             self._navigator.open_file(replay, recording)
             if not window.view.has_graphs:  # logs have nothing that would give an overview
                 self._navigator.open_worst_incident()

@@ -14,7 +14,16 @@ from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
 
 _COLUMNS: Final = 2
-_WITHOUT_MENU: Final = (("Copy the selection", "Ctrl+C"), ("Clear, close or go back", "Esc"))
+_WITHOUT_MENU: Final = {
+    "Everywhere": (("Go back, or go live", "Esc"), ("Copy the selection", "Ctrl+C")),
+    "Graphs": (
+        ("Step in time", "Left; Right"),
+        ("Move the range", "Shift+Left; Shift+Right"),
+        ("Zoom in or out", "+; -"),
+        ("Reset the zoom", "0; Home"),
+    ),
+    "Timeline": (("Step through the rows", "Up; Down"), ("Expand or collapse a group", "Right; Left")),
+}
 """The panel that has the focus handles these keys."""
 
 
@@ -28,7 +37,8 @@ class ShortcutsDialog(ModalDialog):
         menus.setHorizontalSpacing(2 * PADDING)
         menus.setVerticalSpacing(PADDING)
         groups = [_group(plain_title(menu), _shortcuts_of(menu, commands)) for menu in MENUS]
-        for number, group in enumerate([*groups, _group("Timeline and graphs", _WITHOUT_MENU)]):
+        groups += (_group(heading, keys) for heading, keys in _WITHOUT_MENU.items())
+        for number, group in enumerate(groups):
             row, column = divmod(number, _COLUMNS)
             menus.addLayout(group, row, column, Qt.AlignmentFlag.AlignTop)
             menus.setColumnStretch(column, 1)

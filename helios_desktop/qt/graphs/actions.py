@@ -102,9 +102,9 @@ class GraphActions:
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         key = graph.definition.key
         shown = self._panel.shown.keys
-        is_enlarged = self._panel.shown.enlarged == key
+        is_enlarged = self._panel.view.viewpoint.enlarged == key
         menu.addAction(
-            "Show all graphs\tEsc" if is_enlarged else "Enlarge (Esc to go back)",
+            "Show all graphs" if is_enlarged else "Enlarge (Esc to go back)",
             partial(self._panel.enlarge, None if is_enlarged else key),
         )
         menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
@@ -181,7 +181,12 @@ class GraphActions:
     def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], object]) -> None:
         """Pass on the function that makes the table, as soon as the whole time range is loaded."""
         if self._panel.is_loading:
-            again = partial(self._with_table, graph, separator, use)
+            has_gone_back = self._panel.view.navigator.begin_loading()
+
+            def again() -> None:
+                if not has_gone_back():
+                    self._with_table(graph, separator, use)
+
             self._panel.updated.connect(again, Qt.ConnectionType.SingleShotConnection)
             return
         times, title = clock_style(self._panel.view.times), graph.definition.title

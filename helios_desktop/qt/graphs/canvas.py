@@ -1,7 +1,6 @@
 """Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the legends."""
 
 from collections.abc import Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from PySide6.QtCore import (
@@ -13,7 +12,7 @@ from PySide6.QtCore import (
     Qt,
     Signal,
 )
-from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
+from PySide6.QtGui import QPainter, QPainterStateGuard, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -61,6 +60,7 @@ from helios_desktop.qt.graphs.time_flags import TimeFlag, time_flags
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import Measures, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.viewpoint import Viewpoint, bounded
 from helios_desktop.qt.widgets.painting import draw_text, measure_text
 from helios_desktop.qt.wording.placeholders import graph_placeholder
 
@@ -103,7 +103,7 @@ class GraphCanvas(QWidget):
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self.view, self.tasks, self._settings = view, tasks, settings
-        self.range = VisibleRange(settings)
+        self.range = VisibleRange(view, settings, self._first_s)
         self.range.setParent(self)  # so that its connections to functions end with the canvas
         self.selection = GraphSelection(standard_graphs(), settings)
         self.shown = ShownGraphs(view, self.selection, self)
@@ -121,26 +121,24 @@ class GraphCanvas(QWidget):
         self._loader = SampleLoader(tasks, self.redraw)
         self._style = GraphStyle(view.theme, self._measures, view.times, view.names, {}, (), ())
         self.drawn: Sequence[PlacedGraph] = ()
-        self._path: Path | None = None
         self._graph_px = 100
-        self._lanes_px = self._graph_count = self.gutter = 0
+        self._lanes_px = self._graph_count = self.gutter = self._names_px = 0
+        self._scaled_for: object = None
         self._drawn_ns = 0
         self._held_ns: int | None = None  # where the axis ends while a time is selected
-        self._is_stale = False
+        self._is_stale = self._is_hovered = False
         self.stack: GraphStack | None = None
         self.shown.changed.connect(self.heights_changed)
         self.shown.changed.connect(self.redraw)
         self.labels.latency_chosen.connect(self.choose_latency)
-        self.labels.line_isolated.connect(self.redraw)
+        self.range.length_changed.connect(self.redraw)
         self.labels.rpc_menu.setItemDelegate(RpcDelegate(self, lambda rpc: self.selection.peak_text(rpc, self.data)))
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
-        view.navigator.time_selected.connect(self._show_selected_time)
+        view.navigator.moved.connect(self._follow)
         view.time_changed.connect(self._fill_tables)
-        view.node_changed.connect(self.redraw)
         view.incident_changed.connect(self.redraw)
-        view.navigator.incident_opened.connect(self.shown.show_all_lines)  # a hidden line may explain it
 
     # Which graphs
 
@@ -152,14 +150,15 @@ class GraphCanvas(QWidget):
             statistic: One of `selection.latencies[rpc]`, such as "p99".
         """
         self.selection.choose_latency(rpc, statistic)
-        self.selection.graphs[LATENCY].isolated = None
+        self.view.navigator.isolate(LATENCY, None)
         self.redraw()
 
     def zoom_to(self, since_ns: EpochNs, until_ns: EpochNs) -> None:
-        """Show a time range, moved so that it does not end after the data."""
+        """Show the time range of an incident, moved so that it does not end after the data."""
         excess_ns = max(0, until_ns - self.view.end_ns - NS)
         first_ns = min((self.view.replay or self._loader).first_ns or 0, self.pinned_ns or since_ns)
-        self.range.select(max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS)
+        range_s = max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS
+        self.view.navigator.zoom_to_incident(bounded(range_s, (first_ns / NS, self.view.end_ns / NS + 1)))
 
     # Layout
 
@@ -194,9 +193,8 @@ class GraphCanvas(QWidget):
         Args:
             key: The `GraphDefinition.key` of a shown graph, such as "latency"; None shows all graphs again.
         """
-        self.shown.enlarged = key
-        self.setFocus()  # for Esc
-        self.redraw()
+        self.view.navigator.enlarge(key)
+        self.setFocus()
 
     @property
     def axis_area(self) -> QRectF:
@@ -216,9 +214,8 @@ class GraphCanvas(QWidget):
         room = self.width() - self.gutter
         return max(1, min(room, _MIN_PLOT_PX), room - self._names_px)
 
-    @property
-    def _names_px(self) -> int:
-        """The width of the legends. It grows for long names, up to a limit."""
+    def _legends_px(self) -> int:
+        """Return the width of the legends. It grows for long names, up to a limit."""
         if not self.view.has_graphs:
             return 0
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
@@ -288,13 +285,20 @@ class GraphCanvas(QWidget):
         """The time that the user has selected; None if no time is selected."""
         return self.view.navigator.selected_ns
 
+    def _follow(self, before: Viewpoint) -> None:
+        now = self.view.viewpoint
+        if now.zoom_s != before.zoom_s:
+            self.pointed_ns = None
+        if _drawn_part(now) != _drawn_part(before):
+            self.redraw()
+        if now.at_ns != before.at_ns:
+            self._show_selected_time()
+
     def _show_selected_time(self) -> None:
         """Hold the axis while a time is selected, and bring that time into view."""
-        at_ns, half_ns = self.pinned_ns, self.scale.span_ns // 2
+        at_ns = self.pinned_ns
         is_drawn = self._held_ns is not None and self.visible_time(at_ns) and not self._is_stale
         self._held_ns = None if at_ns is None else max(at_ns, self._held_ns or self._drawn_ns)
-        if at_ns is not None and not self.visible_time(at_ns) and self.range.selected is not None:
-            self.range.select((at_ns - half_ns) / NS, (at_ns + half_ns) / NS)
         if is_drawn:  # only the line and the values move
             self.show_values_at(self.pointed_ns)
             self._describe()
@@ -302,11 +306,21 @@ class GraphCanvas(QWidget):
         else:
             self.redraw()
 
-    def _visible_s(self, width: int) -> SpanS:
+    def _visible_s(self, width: int, *, is_still: bool) -> SpanS:
         at_ns, length_ns = self.pinned_ns, self.range.shown_length_s * NS
         if at_ns is not None and self._held_ns is not None and 0 < length_ns < self._held_ns - at_ns:
             self._held_ns = at_ns + length_ns // 2
-        return self.range.visible(self._held_ns or self.view.end_ns, self._first_s(), width)
+        end_ns = self._held_ns or self.view.end_ns
+        if not is_still:
+            self.range.fit_to_data(self.view.viewpoint.paused_ns or end_ns)
+        return self.range.visible(end_ns, width)
+
+    def _holds_still(self) -> bool:
+        """Return whether the time axis keeps its scale: the pointer is over it, and only new values have arrived."""
+        view, keys = self.view, [graph.definition.key for graph in self.graphs]
+        layout = self.width(), self._measures, self.range.length_s, keys, view.times, len(view.latest.members)
+        before, self._scaled_for = self._scaled_for, (layout, self._loader.first_ns is None)
+        return self._is_hovered and before == self._scaled_for
 
     def visible_time(self, at_ns: EpochNs | None) -> EpochNs | None:
         """Return `at_ns` if it is in the visible range, including both ends; otherwise None."""
@@ -332,13 +346,10 @@ class GraphCanvas(QWidget):
 
     def _show_source(self) -> None:
         source = self.view.source
-        before, self._path = self._path, None if source is None else source.recording_path
-        self._loader.open(self._path)
-        self.pointed_ns = None
-        if self._path is None or self._path != before:  # the range stays after signing in again
-            replay, self._drawn_ns = self.view.replay, self.view.end_ns
-            self.range.begin((replay.first_ns / NS, replay.last_ns / NS) if replay else None)
-        self._show_selected_time()
+        self._loader.open(None if source is None else source.recording_path)
+        self.pointed_ns = self._scaled_for = None
+        self._drawn_ns = self.view.end_ns
+        self.redraw()
 
     def _first_s(self) -> float:
         source = self.view.source
@@ -350,8 +361,11 @@ class GraphCanvas(QWidget):
     def _update(self, source: ClusterSource) -> None:
         view, now_ns = self.view, self.view.end_ns
         self._drawn_ns = now_ns
+        is_still = self._holds_still()
+        if not is_still:
+            self._names_px = self._legends_px()
         width = self._plot_px
-        start_s, end_s = self._visible_s(width)
+        start_s, end_s = self._visible_s(width, is_still=is_still)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._loader.request(view, source, self.scale)
         keys = series_keys(periods)
@@ -366,16 +380,18 @@ class GraphCanvas(QWidget):
         self._is_stale = False
         self.data = self._visible_data(periods, follower)
         self._style = self._style_of(periods)
-        self.shown.show_all_lines(except_in=self.shown.wanted)
         explained: set[str] = set()
         for graph in self.graphs:
+            graph.isolated = view.viewpoint.isolated.get(graph.definition.key)
             graph.update(self.data)
             if graph.placeholder and self._loader.is_loading:
                 graph.placeholder = "Loading…"
             elif graph.placeholder and graph.placeholder in explained:
                 graph.placeholder = "No data"
             explained.add(graph.placeholder)
-        self.gutter = self._gutter_px()
+        self.gutter = max(self._gutter_px(), self.gutter if is_still else 0)  # a label that is cut is a wrong number
+        if not is_still:
+            self._names_px = self._legends_px()
         if self._plot_px != width:  # other names or labels need another width
             self.redraw()
         self._describe()
@@ -463,7 +479,10 @@ class GraphCanvas(QWidget):
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw what is around the plots."""
-        painter = QPainter(self)
+        with QPainter(self) as painter:
+            self._paint(painter)
+
+    def _paint(self, painter: QPainter) -> None:
         theme = self.view.theme
         painter.fillRect(self.rect(), theme.background)
         if self.view.source is None:
@@ -494,14 +513,13 @@ class GraphCanvas(QWidget):
                 draw_text(painter, 0, y - BELOW_LINE_PX, lane, theme.text_secondary, measures.body)
             else:
                 self.lanes.paint_name(painter, self._style, lane, y - BELOW_LINE_PX, has_role=has_role, is_past=is_past)
-            painter.save()
-            painter.translate(self.gutter, y)
-            painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
-            if lane == "Faults":
-                self.lanes.paint_faults(painter, self._style)
-            else:
-                self.lanes.paint(painter, self._style, None if isinstance(lane, str) else lane, is_past=is_past)
-            painter.restore()
+            with QPainterStateGuard(painter):
+                painter.translate(self.gutter, y)
+                painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
+                if lane == "Faults":
+                    self.lanes.paint_faults(painter, self._style)
+                else:
+                    self.lanes.paint(painter, self._style, None if isinstance(lane, str) else lane, is_past=is_past)
 
     def has_node_lanes(self) -> bool:
         """Return whether each node has a lane: as the user has chosen, or else if the window is high enough."""
@@ -542,6 +560,10 @@ class GraphCanvas(QWidget):
         """Draw what changed while the graphs were hidden."""
         super().showEvent(event)
         self.redraw()
+
+
+def _drawn_part(viewpoint: Viewpoint) -> tuple[object, ...]:
+    return viewpoint.shown, viewpoint.zoom_s, viewpoint.node, viewpoint.enlarged, viewpoint.isolated
 
 
 def _lags(state: ClusterState) -> list[int | None]:

@@ -55,7 +55,8 @@ class LegendTable(QTableWidget):
     or peak value, it emits `sample_opened`. If not all rows fit, the header says how many do.
     """
 
-    isolated = Signal()
+    isolated = Signal(str, object)
+    """The key of the graph, and the name of the only line that the user wants; None for all lines."""
     sample_opened = Signal(object, object, object)
     """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
 
@@ -173,8 +174,8 @@ class LegendTable(QTableWidget):
         if is_link and (sample := self._graph.sample_of(row.line, is_peak=column == _PEAK)):
             self.sample_opened.emit(self._graph.definition, row.line, sample)
         elif self._can_isolate(row):
-            self._graph.isolated = None if row.line.name == self._graph.isolated else row.line.name
-            self.isolated.emit()
+            name = None if row.line.name == self._graph.isolated else row.line.name
+            self.isolated.emit(self._graph.definition.key, name)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Act on the current cell."""

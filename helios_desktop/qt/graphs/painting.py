@@ -4,7 +4,7 @@ import math
 from typing import Final
 
 from PySide6.QtCore import QLineF, QRectF, Qt
-from PySide6.QtGui import QColor, QPainter, QPen
+from PySide6.QtGui import QColor, QPainter, QPainterStateGuard, QPen
 
 _HATCH_PX: Final = 6
 
@@ -27,13 +27,12 @@ def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QCo
 
 def draw_hatch(painter: QPainter, area: QRectF, colour: QColor) -> None:
     """Fill `area` with diagonal lines, which mark a time without data."""
-    painter.save()
-    painter.setClipRect(area, Qt.ClipOperation.IntersectClip)
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    painter.setPen(QPen(colour, 0.7))
-    # The lines belong to the screen and not to the area, so that they do not move while it grows.
-    first = math.floor(area.left() / _HATCH_PX) * _HATCH_PX
-    count = math.ceil((area.width() + area.height()) / _HATCH_PX) + 1
-    lefts = [first - area.height() + number * _HATCH_PX for number in range(count + 1)]
-    painter.drawLines([QLineF(left, area.bottom(), left + area.height(), area.top()) for left in lefts])
-    painter.restore()
+    with QPainterStateGuard(painter):
+        painter.setClipRect(area, Qt.ClipOperation.IntersectClip)
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        painter.setPen(QPen(colour, 0.7))
+        # The lines belong to the screen and not to the area, so that they do not move while it grows.
+        first = math.floor(area.left() / _HATCH_PX) * _HATCH_PX
+        count = math.ceil((area.width() + area.height()) / _HATCH_PX) + 1
+        lefts = [first - area.height() + number * _HATCH_PX for number in range(count + 1)]
+        painter.drawLines([QLineF(left, area.bottom(), left + area.height(), area.top()) for left in lefts])

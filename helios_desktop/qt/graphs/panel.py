@@ -15,10 +15,10 @@ from PySide6.QtWidgets import QToolTip
 
 from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.graph import GraphRow
-from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.fault_bars import FaultBar
+from helios_desktop.core.timeline.fault_bars import FaultBar, fault_at
+from helios_desktop.core.timeline.row import Row, event_row
 from helios_desktop.qt.graphs.canvas import FIXED_LANES, GraphCanvas
 from helios_desktop.qt.graphs.lanes import event_at
 from helios_desktop.qt.graphs.time_range import range_after_key
@@ -28,8 +28,6 @@ from helios_desktop.qt.widgets.labels import plain_tip
 _REACH_PX: Final = 4
 _MAX_TIP_ROWS: Final = 5
 _POINTER_STEPS: Final = 100
-_SETTLED_MS: Final = 200
-"""The other panels follow a time range as soon as the wheel has stopped for this long."""
 
 
 class GraphsPanel(GraphCanvas):
@@ -38,26 +36,12 @@ class GraphsPanel(GraphCanvas):
     A click pins a time, a drag selects a time range, the wheel zooms, and a double click shows the present.
     """
 
-    event_activated = Signal(object)
-    """The user clicked something that began with this event: its number in the log."""
     pointed = Signal(object)
     """The pointer is at this time (`EpochNs`); None when it left."""
-    pinned = Signal(object)
-    """The user pinned this time (`EpochNs`)."""
-    reset = Signal()
-    """The user asked for the present, and no longer for a pinned time."""
-    range_selected = Signal(object)
-    """The user selected this time range (`EpochNs`); None for the present."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__(view, settings, tasks)
-        self._announced: SpanS | None = None
-        self._settled = QTimer(self, singleShot=True, interval=_SETTLED_MS)
-        self._settled.timeout.connect(self._announce_range)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
-        view.navigator.changed.connect(self.redraw)
-        view.navigator.present_requested.connect(self.range.reset)
-        self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: EpochNs | None) -> None:
         """Move the pointer line and legends to `at_ns`; None for the selected or latest values."""
@@ -69,28 +53,8 @@ class GraphsPanel(GraphCanvas):
         self.pointed.emit(at_ns)
 
     def pin_at(self, at_ns: EpochNs) -> None:
-        """Select a time, as a click does."""
-        self.view.navigator.select_time(at_ns)
-        self.pinned.emit(at_ns)
-
-    def _reset(self) -> None:
-        if self.pinned_ns is not None:
-            self.view.navigator.select_time(None)
-            self.reset.emit()
-        self.range.reset()
-
-    def _range_changed(self) -> None:
-        self._point_at(None)
-        self.redraw()
-        self._settled.stop()
-        if self.view.navigator.incident is None:  # the rows stay while the user steps through incidents
-            self._settled.start()
-
-    def _announce_range(self) -> None:
-        selected = self.range.selected
-        if selected != self._announced:
-            self._announced = selected
-            self.range_selected.emit(None if selected is None else tuple(round(at_s * NS) for at_s in selected))
+        """Select a time, and the row of the fault at that time, as a click does."""
+        self.view.navigator.select_time(at_ns, fault_at(self._periods, at_ns))
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Load pyqtgraph after the first paint."""
@@ -107,7 +71,7 @@ class GraphsPanel(GraphCanvas):
             box = self.stack.box
             box.scene().sigMouseMoved.connect(partial(self._hover, box))
             box.clicked.connect(partial(self._click, box))
-            box.double_clicked.connect(self._reset)
+            box.double_clicked.connect(self.view.navigator.reset_zoom)
             box.selected.connect(self.range.select)
             self.stack.viewport().installEventFilter(self)
             self.stack.lower()  # the menus take the mouse
@@ -125,7 +89,13 @@ class GraphsPanel(GraphCanvas):
     def hideEvent(self, event: QHideEvent) -> None:
         """Forget the pointer."""
         super().hideEvent(event)
+        self._is_hovered = False
         self._point_at(None)
+
+    def leaveEvent(self, event: QEvent) -> None:
+        """Let the time axis change its scale again."""
+        super().leaveEvent(event)
+        self._is_hovered = False
 
     # Mouse and keyboard
 
@@ -134,6 +104,7 @@ class GraphsPanel(GraphCanvas):
         return next((placed.graph for placed in self.drawn if placed.area.top() <= at.y() < placed.area.bottom()), None)
 
     def _hover(self, box: Any, at: QPointF) -> None:
+        self._is_hovered = True
         at_ns, lane = box.place(at)
         self._point_at(self.visible_time(self._sample_time(at_ns, at)))
         self.setToolTip(plain_tip(self._tip(at_ns, lane, self.graph_at(at))))
@@ -141,11 +112,11 @@ class GraphsPanel(GraphCanvas):
             QToolTip.showText(QCursor.pos(), self.toolTip(), self)
 
     def _click(self, box: Any, at: QPointF) -> None:
-        """Pin a time, and select the event there."""
-        at_ns, lane = box.place(at)
-        self.pin_at(self._sample_time(at_ns, at))
-        if (number := self._event_at(at_ns, lane)) is not None:
-            self.event_activated.emit(number)
+        """Select a time, and the row of what was clicked: the beginning of a role in its lane, or else a fault."""
+        clicked_ns, lane = box.place(at)
+        at_ns = self._sample_time(clicked_ns, at)
+        row = self._role_row(clicked_ns, lane) or fault_at(self._periods, at_ns) or fault_at(self._periods, clicked_ns)
+        self.view.navigator.select_time(at_ns, row)
 
     def _sample_time(self, at_ns: int, at: QPointF) -> int:
         """Snap to a sample, but not across the visible beginning or end of a fault or a band."""
@@ -161,10 +132,8 @@ class GraphsPanel(GraphCanvas):
         """Arrows move the selected time, and with Shift the range; plus and minus zoom, and 0 resets."""
         view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
-        if key == Qt.Key.Key_Escape and self.shown.enlarged is not None:
-            self.enlarge(None)
-        elif key in (Qt.Key.Key_0, Qt.Key.Key_Home):
-            self._reset()
+        if key in (Qt.Key.Key_0, Qt.Key.Key_Home):
+            self.view.navigator.reset_zoom()
         elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and not is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
             at_ns = (self.visible_time(self.pinned_ns) or self.scale.until_ns) + step_ns
@@ -197,10 +166,13 @@ class GraphsPanel(GraphCanvas):
             words = words or ["Turned off" if graph.reading.value else "No data"]
         return "\n".join(words)
 
-    def _event_at(self, at_ns: int, lane: int) -> int | None:
+    def _role_row(self, at_ns: int, lane: int) -> Row | None:
         source, (is_lane, node) = self.view.source, self._lane_at(lane)
         start_ns = self.lanes.start_ns(node, at_ns) if is_lane else None
-        return None if source is None or start_ns is None else event_at(source.log, start_ns, node)
+        if source is None or start_ns is None:
+            return None
+        number = event_at(source.log, start_ns, node)
+        return None if number is None else event_row(number, source.log[number])
 
     def _lane_at(self, number: int) -> tuple[bool, str | None]:
         """Return whether a lane of roles has this number, and its node; None for the lane *Leader*."""

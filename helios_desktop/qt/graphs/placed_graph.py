@@ -120,7 +120,7 @@ class PlacedGraph:
 
 
 def ticks_px(graph: GraphRow, measures: Measures) -> int:
-    """Return the width of the value axis in pixels. It always fits `0000 ms`, so that the plots rarely move."""
+    """Return the width of the value axis in pixels. It always fits `1 000 ms`, so that the plots rarely move."""
     ticks = graph.axis.ticks(graph.definition.quantity.tick) if graph.lines else ()
-    texts = "0" + latency_text(100), *(text for _share, text in ticks)
+    texts = "0\N{NO-BREAK SPACE}" + latency_text(100), *(text for _share, text in ticks)
     return math.ceil(max(measure_text(text, measures.axis) for text in texts)) + NAME_GAP_PX

@@ -40,7 +40,6 @@ class PlotLabels(QObject):
 
     latency_chosen = Signal(str, str)
     """The user chose this kind of RPC and this statistic in the menus."""
-    line_isolated = Signal()
     sample_opened = Signal(object, object, object)
     """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
 
@@ -73,7 +72,7 @@ class PlotLabels(QObject):
             title.setVisible(title in titles)
         while len(self.tables) < len(drawn):
             self.tables.append(LegendTable(self._canvas))
-            self.tables[-1].isolated.connect(self.line_isolated)
+            self.tables[-1].isolated.connect(self._view.navigator.isolate)
             self.tables[-1].sample_opened.connect(self.sample_opened)
         for table in self.tables[len(drawn) :]:
             table.hide()

@@ -18,12 +18,11 @@ class ShownGraphs(QObject):
     """Decides which graphs the canvas shows.
 
     Args:
-        view: Says whether the source has graphs.
+        view: Says whether the source has graphs, and which is enlarged.
         selection: Supplies the graphs, and stores the user's choice.
         canvas: The parent. The width of its window determines the default number of graphs.
 
     Attributes:
-        enlarged: The key of the graph that is shown alone, if any.
         limit: The number of graphs that fit on the canvas.
     """
 
@@ -32,7 +31,6 @@ class ShownGraphs(QObject):
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)
         self._view, self._selection, self._canvas = view, selection, canvas
-        self.enlarged: str | None = None
         self.limit = 2
 
     @property
@@ -52,12 +50,12 @@ class ShownGraphs(QObject):
         """The graphs to draw, from top to bottom: at most `limit` of `wanted`.
 
         If too many are wanted, the first `limit - 1` graphs and the last graph are kept, because the last graph was
-        just added. A limit of 1 keeps only the first graph. If the `enlarged` graph is among the kept graphs, it is
+        just added. A limit of 1 keeps only the first graph. If the enlarged graph is among the kept graphs, it is
         returned alone.
         """
         wanted, most = self.wanted, self.limit
         fitting = [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]
-        return [graph for graph in fitting if graph.definition.key == self.enlarged] or fitting
+        return [graph for graph in fitting if graph.definition.key == self._view.viewpoint.enlarged] or fitting
 
     def has(self, key: str) -> bool:
         """Return whether the graph `key`, from `GraphSelection.titles`, is selected, even if it does not fit."""
@@ -70,16 +68,9 @@ class ShownGraphs(QObject):
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Select and store the graphs with these keys, from top to bottom, clear `enlarged`, and emit `changed`."""
-        self.enlarged = None
+        """Select and store the graphs with these keys, from top to bottom, and emit `changed`. None stays enlarged."""
         self._selection.show(keys)
+        self._view.navigator.enlarge(None)
+        for removed in self._view.viewpoint.isolated.keys() - set(keys):
+            self._view.navigator.isolate(removed, None)
         self.changed.emit()
-
-    def show_all_lines(self, except_in: Sequence[GraphRow] = ()) -> None:
-        """Show all lines again in the graphs in which the user has isolated one line, other than `except_in`.
-
-        The caller must redraw.
-        """
-        for graph in self._selection.graphs.values():
-            if graph not in except_in:
-                graph.isolated = None

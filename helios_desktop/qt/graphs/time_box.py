@@ -12,6 +12,8 @@ from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.style.theme import Theme
 
 _WHEEL_STEP: Final = 120
+_MAX_STEPS: Final = 50
+"""A device can report any angle in one event, and the zoom factor must not overflow."""
 
 
 class TimeBox(pg.ViewBox):
@@ -84,7 +86,7 @@ class TimeBox(pg.ViewBox):
     def wheelEvent(self, event: Any, axis: int | None = None) -> None:
         """Zoom around the pointer; move with a horizontal wheel."""
         start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        steps = event.delta() / _WHEEL_STEP
+        steps = max(-_MAX_STEPS, min(event.delta() / _WHEEL_STEP, _MAX_STEPS))
         if event.orientation() is Qt.Orientation.Horizontal:
             shift_s = -steps * (end_s - start_s) / 10
             self.selected.emit(start_s + shift_s, end_s + shift_s)

@@ -24,6 +24,8 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.viewpoint import MIN_RANGE_S, bounded
 from helios_desktop.qt.widgets.buttons import ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.labels import make_note, show_text
@@ -31,11 +33,12 @@ from helios_desktop.qt.widgets.labels import make_note, show_text
 EVERYTHING: Final = 0
 LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, EVERYTHING)
 DEFAULT_LENGTH_S: Final = 600
-_STEPS_S: Final = (*range(60, 600, 60), 600, 900, 3_600, 21_600, 86_400)
-"""A new cluster is shown in the first range that has room for all its data."""
+_STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
+"""A new cluster is shown in the first range that has room for all its data. There are few, because each is a jump."""
+_GROWTH_S: Final = 300
+"""The range of `EVERYTHING` grows in these steps."""
 _MARGIN_PX: Final = 4
 """Before the first data, which the edge of the graph would hide."""
-_MIN_LENGTH_S: Final = 1.0
 _SETTING: Final = "range"
 
 
@@ -43,26 +46,45 @@ class VisibleRange(QObject):
     """The time range of the graphs. It follows the present with a fixed length until the user selects a range.
 
     Args:
+        view: Its navigator holds the selected range.
         settings: Stores `length_s`.
+        first_s: Returns the time of the first data, in seconds since the epoch.
 
     Attributes:
         length_s: The length while the range follows the present; `EVERYTHING` for all data.
-        selected: Start and end of the selected range, in seconds since the epoch; None while following the present.
-        recorded: Start and end of a recording, in seconds since the epoch; None for a live cluster.
     """
 
-    changed = Signal()
+    length_changed = Signal()
 
-    def __init__(self, settings: QSettings) -> None:
+    def __init__(self, view: ViewContext, settings: QSettings, first_s: Callable[[], float]) -> None:
         super().__init__()
-        self._settings = settings
+        self._view, self._settings, self._first_s = view, settings, first_s
         length_s = settings.value(_SETTING, DEFAULT_LENGTH_S, int)
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
-        self.selected: SpanS | None = None
-        self.recorded: SpanS | None = None
-        self._opens_whole = False
-        self._room_s: int | None = self.length_s
-        """The length that the data of a new cluster needs; None once the user has chosen a length."""
+        self._is_chosen = False
+        self._opens_whole = True
+        self._data_s = 0.0
+        view.source_changed.connect(self._open_whole)
+
+    def _open_whole(self) -> None:
+        self._opens_whole = True
+
+    @property
+    def selected(self) -> SpanS | None:
+        """Start and end of the fixed range, in seconds since the epoch; None while following the present."""
+        return self._view.viewpoint.zoom_s
+
+    @property
+    def recorded(self) -> SpanS | None:
+        """Start and end of a recording, in seconds since the epoch; None for a live cluster."""
+        replay = self._view.replay
+        return None if replay is None else (replay.first_ns / NS, replay.last_ns / NS)
+
+    @property
+    def limits(self) -> SpanS:
+        """The earliest start and the latest end of any range. Live, they allow all data, and all of `LENGTHS_S`."""
+        end_s = self._view.end_ns // NS + 1
+        return self.recorded or (min(self._first_s(), end_s - max(LENGTHS_S)), end_s)
 
     @property
     def shown_length_s(self) -> int:
@@ -72,7 +94,8 @@ class VisibleRange(QObject):
         `length_s`, and for a file until the user chooses a length.
         """
         if self.recorded is None:
-            return min(self.length_s, self._room_s or self.length_s)
+            room_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
+            return self.length_s if self._is_chosen else min(self.length_s, room_s)
         is_short = self.recorded[1] - self.recorded[0] <= self.length_s
         return EVERYTHING if is_short or self._opens_whole else self.length_s
 
@@ -81,62 +104,52 @@ class VisibleRange(QObject):
         """Whether all data is shown."""
         return self.selected is None and self.shown_length_s == EVERYTHING
 
-    def begin(self, recorded: SpanS | None) -> None:
-        """Clear the selected range for a new source. A recording is shown whole until the user chooses a length."""
-        self.recorded, self._opens_whole = recorded, True
-        self.reset()
-
     @property
     def chosen_length_s(self) -> int | None:
-        """The length that the user has chosen; None for the default, for `EVERYTHING`, and in a selected range."""
-        return (self.shown_length_s or None) if self._room_s is None and self.selected is None else None
+        """The length that the user has chosen; None for the default, and for `EVERYTHING`."""
+        return (self.shown_length_s or None) if self._is_chosen else None
 
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds, or `EVERYTHING`, and store the length for the next start."""
         self._settings.setValue(_SETTING, length_s)
-        self.length_s, self.selected, self._room_s = length_s, None, None
-        self._opens_whole = False
-        self.changed.emit()
+        self._is_chosen, self._opens_whole = True, False
+        self._show_length(length_s)
 
     def show_everything(self) -> None:
         """Show all data. Unlike `follow`, this is not remembered for the next start."""
-        self.length_s, self.selected = EVERYTHING, None
-        self.changed.emit()
+        self._show_length(EVERYTHING)
+
+    def _show_length(self, length_s: int) -> None:
+        self.length_s = length_s
+        self._view.navigator.select_range(None)
+        self.length_changed.emit()
 
     def select(self, start_s: float, end_s: float) -> None:
-        """Show a fixed range, in seconds since the epoch, until `reset` or `follow`. It is widened to at least 1 s."""
-        middle_s, half_s = (start_s + end_s) / 2, max(_MIN_LENGTH_S, end_s - start_s) / 2
-        self.selected = middle_s - half_s, middle_s + half_s
-        self.changed.emit()
+        """Show a fixed range, in seconds since the epoch. It is moved into `limits`, and widened to at least 1 s."""
+        self._view.navigator.select_range(bounded((start_s, end_s), self.limits))
 
-    def reset(self) -> None:
-        """Clear the fixed range from `select`, if any, so that the graphs follow the current time again."""
-        if self.selected is not None:
-            self.selected = None
-            self.changed.emit()
+    def fit_to_data(self, end_ns: EpochNs) -> None:
+        """Make room for the data up to `end_ns`. Only this call changes the length without the user."""
+        self._data_s = end_ns / NS - self._first_s()
 
-    def visible(self, now_ns: EpochNs, first_s: float, columns: int) -> SpanS:
+    def visible(self, now_ns: EpochNs, columns: int) -> SpanS:
         """Return start and end of the range to draw, in seconds since the epoch.
 
         Args:
             now_ns: The time at which a live range ends.
-            first_s: The time of the first data, in seconds since the epoch.
             columns: The width of the plot in pixels. A range of a fixed length moves by whole pixels.
         """
         if self.selected is not None:
             return self.selected
         end_s, length_s = now_ns / NS, self.shown_length_s
-        if self.recorded is None:
-            known_s = max(1.0, end_s - min(first_s, end_s))
-            if self._room_s is not None:
-                self._room_s = next((step for step in _STEPS_S if step >= known_s), math.ceil(known_s))
-            if (length_s := self.shown_length_s) == EVERYTHING:  # a pixel can be minutes, and none may be cut off
-                return math.floor(end_s - known_s * (1 + _MARGIN_PX / columns)), math.ceil(end_s)
-        elif length_s == EVERYTHING:
-            return self.recorded[0], max(self.recorded[1], self.recorded[0] + _MIN_LENGTH_S)
-        step_s = length_s / columns
-        end_s = math.ceil(end_s / step_s) * step_s
-        return end_s - length_s, end_s
+        if length_s != EVERYTHING:
+            step_s = length_s / columns
+            end_s = math.ceil(end_s / step_s) * step_s
+            return end_s - length_s, end_s
+        if self.recorded is not None:
+            return self.recorded[0], max(self.recorded[1], self.recorded[0] + MIN_RANGE_S)
+        needed_s = max(0, self._data_s) * (1 + _MARGIN_PX / columns) + 1
+        return math.ceil(end_s) - math.ceil(needed_s / _GROWTH_S) * _GROWTH_S, math.ceil(end_s)
 
     def text(self, times: TimeStyle, present_ns: EpochNs) -> str:
         """Return the range as `5 min`, `03:12:00 – 03:14:30` or `28 Dec 22:00 – 29 Dec 06:00`.
@@ -262,7 +275,13 @@ class RangeDialog(ModalDialog):
         if start_ns >= end_ns:
             self._show_problem("The end must be after the start.")
             return
-        self._range.select(start_ns / NS, end_ns / NS)
+        first_s, last_s = self._range.limits
+        start_s, end_s = max(first_s, start_ns / NS), min(last_s, end_ns / NS)
+        if start_s >= end_s:
+            first, last = (date_time_text(round(at_s * NS), self._times) for at_s in self._known)
+            self._show_problem(f"There is no data in this range. Choose a time from {first} to {last}.")
+            return
+        self._range.select(start_s, end_s)
         super().accept()
 
     def _show_problem(self, message: str) -> None:

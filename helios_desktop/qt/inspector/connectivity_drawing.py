@@ -42,20 +42,19 @@ def draw_connectivity(
     image = QImage(size * ratio, QImage.Format.Format_ARGB32_Premultiplied)
     image.setDevicePixelRatio(ratio)
     image.fill(theme.surface)
-    painter = QPainter(image)
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    painter.setFont(ui_font())
-    for link in links:
-        pen = QPen(theme.text_tertiary if link.works else theme.critical, 0)
-        if not link.works:
-            pen.setDashPattern([4.0, 4.0])
-        painter.setPen(pen)
-        painter.drawLine(positions[link.first], positions[link.second])
-    names, metrics = short_names(nodes), painter.fontMetrics()
-    for node, place in positions.items():
-        name = names.fit(node, lambda text: metrics.horizontalAdvance(text) <= _NAME_PX)
-        _draw_node(painter, name, members[node], place, theme)
-    painter.end()
+    with QPainter(image) as painter:
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        painter.setFont(ui_font())
+        for link in links:
+            pen = QPen(theme.text_tertiary if link.works else theme.critical, 0)
+            if not link.works:
+                pen.setDashPattern([4.0, 4.0])
+            painter.setPen(pen)
+            painter.drawLine(positions[link.first], positions[link.second])
+        names, metrics = short_names(nodes), painter.fontMetrics()
+        for node, place in positions.items():
+            name = names.fit(node, lambda text: metrics.horizontalAdvance(text) <= _NAME_PX)
+            _draw_node(painter, name, members[node], place, theme)
     return image
 
 

@@ -34,7 +34,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.labels import make_note
+from helios_desktop.qt.widgets.labels import make_note, show_dimmed
 
 MAX_CHARACTERS: Final = 20_000
 """More of a message would take too long to lay out. Copying takes all of it."""
@@ -112,6 +112,10 @@ class DetailsPage(QWidget):
         In the present, the time counts in whole seconds. Call `redraw` after any other change.
         """
         view = self._view
+        is_waiting = view.is_loading and self._drawn is not None
+        show_dimmed(self.text, is_dimmed=is_waiting)
+        if is_waiting:
+            return
         # Live, once a second is enough: laying out the text takes longer than everything else in the window.
         now = view.now_ns // NS if view.is_present else (view.now_ns, view.missing)
         drawn = now, view.health.level, view.theme, view.times, self.width()
@@ -338,18 +342,17 @@ class DetailsText(QTextBrowser):
         image = QImage(box.size().toSize() * ratio, QImage.Format.Format_ARGB32_Premultiplied)
         image.setDevicePixelRatio(ratio)
         image.fill(Qt.GlobalColor.transparent)
-        painter = QPainter(image)
-        if name.isdigit():
-            painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-            painter.setPen(Qt.PenStyle.NoPen)
-            painter.setBrush(theme.mark)
-            painter.drawEllipse(box.adjusted(1, 1, -1, -1))
-            painter.setPen(theme.text)
-            painter.setFont(ui_font(SMALL, QFont.Weight.Medium))
-            painter.drawText(box, Qt.AlignmentFlag.AlignCenter, name)
-        else:
-            draw_symbol(painter, name, box.center(), theme.text_secondary)
-        painter.end()
+        with QPainter(image) as painter:
+            if name.isdigit():
+                painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+                painter.setPen(Qt.PenStyle.NoPen)
+                painter.setBrush(theme.mark)
+                painter.drawEllipse(box.adjusted(1, 1, -1, -1))
+                painter.setPen(theme.text)
+                painter.setFont(ui_font(SMALL, QFont.Weight.Medium))
+                painter.drawText(box, Qt.AlignmentFlag.AlignCenter, name)
+            else:
+                draw_symbol(painter, name, box.center(), theme.text_secondary)
         return image
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:

@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-from msgspec.structs import replace
 from PySide6.QtCore import Signal
 
 from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEvent, Relation, related_events
@@ -36,7 +35,7 @@ from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.row import Row, RowKind, event_row
+from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -48,6 +47,7 @@ from helios_desktop.qt.inspector.details_page import (
 )
 from helios_desktop.qt.journal_file import read_journal
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.labels import show_text
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
@@ -72,7 +72,7 @@ _RELATIONS: Final = {
 
 
 class EventDetails(DetailsPage):
-    """Shows the event given by `show_event` until another is selected, even if memory no longer has it.
+    """Shows the selected row, sample or message. It keeps the event of a row, even if memory no longer has it.
 
     Args:
         view: Supplies the cluster.
@@ -83,6 +83,8 @@ class EventDetails(DetailsPage):
 
     event_activated = Signal(object)
     """The number of another event, which the user wants to see."""
+    message_found = Signal(object)
+    """The `Observation` that contained the selected sample was read."""
 
     def __init__(
         self,
@@ -94,13 +96,13 @@ class EventDetails(DetailsPage):
         super().__init__(view, "Event")
         self._tasks = tasks
         self._find_older, self._incidents = find_older, incidents
-        self._row: Row | None = None
-        self._sample: tuple[Row, Observation | None] | None = None
-        self._number: int | None = None
+        self._message: Observation | None = None
+        self._derivation = ""
         self._event: Event | None = None
         self._recorded_related: Sequence[RelatedEvent] = ()
         self._loading: asyncio.Task[None] | None = None
         self.followed.connect(self._follow_link)
+        view.navigator.moved.connect(self._follow_row)
 
     @property
     def shown(self) -> Event | None:
@@ -109,59 +111,33 @@ class EventDetails(DetailsPage):
 
     @property
     def row(self) -> Row | None:
-        """The timeline row whose details the page shows, if any."""
-        if self._row is None and self._number is not None and self._event is not None:
-            return event_row(self._number, self._event)
-        return self._row
+        """The row whose details the page shows, if any."""
+        return self._view.viewpoint.row
 
-    def show_event(self, number: int | None, row: Row | None = None) -> None:
-        """Show an event or a timeline row. With neither, clear the page.
+    @property
+    def _number(self) -> int | None:
+        return None if self.row is None else self.row.event
 
-        Args:
-            number: The number of the event; None for a row without an event.
-            row: Supplies the title and the time; None to derive them from the event.
-        """
+    def _follow_row(self, before: Viewpoint) -> None:
+        """Start to read what belongs to the selected row: the related events, or the message of a sample."""
+        now, source, number = self._view.viewpoint, self._view.source, self._number
+        if (now.row, now.origin) == (before.row, before.origin):
+            return
         if self._loading is not None:
             self._tasks.cancel(self._loading)
-        self._number, self._recorded_related, self._loading, self.opened = number, (), None, ""
-        self._row, self.subject, self.text.marked = row, f"{number} {row and row.key}", []
-        self._event = self._from_memory()
-        if self._event is None and number is not None:
-            self._event = self._find_older(number)
-        source = self._view.source
-        if self._event is not None and number is not None and source is not None and source.recording_path is not None:
+        self._recorded_related, self._loading, self._derivation = (), None, ""
+        self.subject, self.opened, self.text.marked = now.row.key if now.row else "", "", []
+        self._message = now.origin if isinstance(now.origin, Observation) else None
+        self._event = None if number is None else self._from_memory() or self._find_older(number)
+        if source is not None and now.row is not None and isinstance(now.origin, SeriesKey):
+            self._loading = self._tasks.start(self._load_message(source, now.row, now.origin))
+        elif (
+            source is not None and source.recording_path is not None and number is not None and self._event is not None
+        ):
             self._loading = self._tasks.start(self._load(source.recording_path, number))
         self.redraw()
 
-    def show_sample(self, row: Row, key: SeriesKey, found: Callable[[Observation], None]) -> None:
-        """Show a sample of a graph, and load the message that contained it.
-
-        Args:
-            row: Supplies the title and the time of the sample.
-            key: The series of the sample.
-            found: Called with the message, if it is found.
-        """
-        self.show_event(None, row)
-        self._sample = row, None
-        if (source := self._view.source) is not None:
-            self._loading = self._tasks.start(self._load_message(source, row, key, found))
-        self.redraw()
-
-    def show_message(self, title: str, remark: str, message: Observation) -> None:
-        """Show a raw message from a server that belongs to no event, in place of the current details.
-
-        Args:
-            title: The subject of the heading, which names the message.
-            remark: The text that follows the subject; "" for none.
-            message: The message. The time at which it was received is the time of the page.
-        """
-        row = Row(key=title, at_ns=message.received_ns, kind=RowKind.OTHER, type="message", subject=title, rest=remark)
-        self._sample = row, message
-        self.show_event(None, row)
-
-    async def _load_message(
-        self, source: ClusterSource, row: Row, key: SeriesKey, found: Callable[[Observation], None]
-    ) -> None:
+    async def _load_message(self, source: ClusterSource, row: Row, key: SeriesKey) -> None:
         message, derivation = None, ""
         if (path := source.recording_path) is None:
             near = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
@@ -174,12 +150,11 @@ class EventDetails(DetailsPage):
                 if message is not None or source.now_ns() - row.at_ns > AROUND_NS:
                     break
                 await asyncio.sleep(_RETRY_S)
-        self._row = replace(row, rest=derivation)
-        self._sample, self._loading = (self._row, message), None
+        self._message, self._derivation, self._loading = message, derivation, None
         self.subject, self.text.marked = f"{row.key} message", _path_of(key)
         self.redraw()
         if message is not None:
-            found(message)
+            self.message_found.emit(message)
 
     def _sample_text(self, message: Observation | None) -> str:
         if message is None:
@@ -188,8 +163,8 @@ class EventDetails(DetailsPage):
 
     def _origin_text(self) -> str:
         view, message = self._view, None if self._event is None else self._event.observation
-        if self._sample is not None and self._sample[0] is self._row:
-            message = self._sample[1]
+        if view.viewpoint.origin is not None:
+            message = self._message
         elif message is not None and message.kind not in _MESSAGES:
             return ""
         if message is None:
@@ -218,15 +193,15 @@ class EventDetails(DetailsPage):
         if (row := self.row) is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
-        view, rest = self._view, row.rest.rstrip(".")
+        view, rest = self._view, (self._derivation or row.rest).rstrip(".")
         self.title = row.subject.rstrip(",.:;")
         name = next((member for member in view.latest.members if rest.startswith(member)), "")
         at = date_time_text(row.at_ns, clock_style(view.times), digits=3, with_zone=True)
         head = paragraph(as_sentence(rest, name)) if rest else ""
         head += paragraph("", f"{at}, for {row.duration}" if row.duration else at)
         during = section("During", self._during(row.at_ns))
-        if self._sample is not None and self._sample[0] is row:
-            return head + section("The message as it arrived", self._sample_text(self._sample[1])) + during
+        if view.viewpoint.origin is not None:
+            return head + section("The message as it arrived", self._sample_text(self._message)) + during
         if event is None:
             return head + during
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))

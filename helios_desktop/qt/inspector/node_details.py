@@ -49,6 +49,7 @@ from helios_desktop.qt.inspector.details_page import (
     table,
 )
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.card_text import TURNED_OFF, indices_text, uptime_value
@@ -74,9 +75,11 @@ class NodeDetails(DetailsPage):
         self.test = self.add_button("Test connection", self._start_test)
         self.copy = self.add_button("Copy addresses", self._copy_addresses)
         self.json = self.add_button("JSON", self._toggle_json)
-        view.node_changed.connect(self._forget)
+        view.navigator.moved.connect(self._follow_node)
 
-    def _forget(self) -> None:
+    def _follow_node(self, before: Viewpoint) -> None:
+        if before.node == self._view.node:
+            return
         self._test.cancel()
         self._results, self.opened = [], ""
         self.redraw()

@@ -13,7 +13,6 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.formatting import zone_of
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.host import AppInterface
@@ -48,7 +47,6 @@ class PlaybackController:
         tasks: Runs the dialogs and the work on files.
         view: Supplies the shown cluster and incident.
         graphs: Supplies the selected and the visible time range.
-        selected: Returns the timeline row that a new bookmark refers to, or None.
         show_error: Shows an error message to the user.
         saved: Called with the path of each recording that the user saved.
     """
@@ -61,12 +59,11 @@ class PlaybackController:
         view: ViewContext,
         graphs: GraphsPanel,
         *,
-        selected: Callable[[], Row | None],
         show_error: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
         self._host, self._window, self._tasks, self._view, self._graphs = host, window, tasks, view, graphs
-        self._selected, self._show_error = selected, show_error
+        self._show_error = show_error
         self._is_opening, self._last_folder, self._saved = False, "", saved
         self.notes_controller = NotesController(window, tasks, view, show_error=show_error, go=self.go_to_note)
 
@@ -151,7 +148,7 @@ class PlaybackController:
             dialog.deleteLater()
 
     def _bookmark(self) -> None:
-        if (row := self._selected()) is not None:
+        if (row := self._view.viewpoint.row) is not None and self._view.viewpoint.page == "inspector":
             self.notes_controller.bookmark(row.event, (row.at_ns, None))
         elif (description := self._view.description) is not None:
             self.notes_controller.bookmark(None, description.span_ns)

@@ -15,7 +15,16 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import RowButton
-from helios_desktop.qt.widgets.labels import ElidedLabel, Symbol, Text, make_label, show_kind, show_text, show_tip
+from helios_desktop.qt.widgets.labels import (
+    ElidedLabel,
+    Symbol,
+    Text,
+    make_label,
+    show_dimmed,
+    show_kind,
+    show_text,
+    show_tip,
+)
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
 from helios_desktop.qt.wording.card_text import AT_LEAST, TURNED_OFF, Card, CardValue, cards_of
 
@@ -47,15 +56,14 @@ class NodeCards(QWidget):
         self._grid.setSpacing(GAP)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self.setAccessibleName("Nodes")
-        for changed in (view.appearance_changed, view.node_changed):
+        for changed in (view.appearance_changed, view.navigator.moved):
             changed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""
         view = self._view
-        cards = cards_of(view.state, view.health, view.now_ns, view.times)
-        if view.missing:
-            cards = [_blank(card, view.missing) for card in cards]
+        cards = self._contents()
+        show_dimmed(self, is_dimmed=view.is_loading)
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
         # By the window's width, so that the side panel only makes the cards narrower.
         fitting = int((self.window().width() - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))
@@ -68,6 +76,13 @@ class NodeCards(QWidget):
         for card in cards:
             colour = colours[card.node].dark if view.theme.name == "dark" else colours[card.node].light
             self.cards[card.node].show_card(card, QColor(colour), labels, room)
+
+    def _contents(self) -> Sequence[Card]:
+        view = self._view
+        if view.is_loading and self.cards:
+            return [widget.card for widget in self.cards.values()]
+        cards = cards_of(view.state, view.health, view.now_ns, view.times)
+        return [_blank(card, view.missing) for card in cards] if view.missing else cards
 
     def _place(self, columns: int, nodes: list[str]) -> None:
         if (columns, nodes) == self._placed:
@@ -154,7 +169,7 @@ class NodeCard(RowButton):
         self.setLayout(rows)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setCheckable(True)
-        self.clicked.connect(lambda is_checked: view.open_node(self.card.node if is_checked else None))
+        self.clicked.connect(lambda is_checked: view.navigator.open_node(self.card.node if is_checked else None))
 
     def show_card(self, card: Card, colour: QColor, labels: set[str] | None, room: int) -> None:
         """Show a node.

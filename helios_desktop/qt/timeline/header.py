@@ -102,6 +102,13 @@ class TimelineHeader(QWidget):
         self._connect()
         self._show_filter()
 
+    @property
+    def applied_filter(self) -> EventFilter:
+        """`filter`, limited to the opened node unless it names nodes itself."""
+        if self._view.node is None or self.filter.nodes is not None:
+            return self.filter
+        return replace(self.filter, nodes=frozenset({self._view.node}))
+
     def clear(self) -> None:
         """Clear the search filter, and uncheck all buttons that filter by kind of row."""
         self.choose(EventFilter())
@@ -147,7 +154,11 @@ class TimelineHeader(QWidget):
         """
         if problem:
             self.show_message(problem, is_error=True)
-        elif self.filter != EventFilter() and not self._has_error:
+        elif self._has_error:
+            return
+        elif self.applied_filter == EventFilter():
+            self.show_message("")
+        else:
             count = sum(counts.get(kind) or 0 for kind in listed)
             more = sum(counts.get(kind) or 0 for kind in RowKind if kind not in listed)
             text = f"{count_text(count)} {'match' if count == 1 else 'matches'}"
@@ -201,8 +212,8 @@ class TimelineHeader(QWidget):
 
     def _show_filter(self) -> None:
         """Show the search field while it has a text or the focus, and the node that is selected."""
-        nodes = self.filter.nodes or frozenset()
-        self._search_line.setVisible(self.filter != EventFilter() or self._is_typing or self._has_message)
+        nodes = self.applied_filter.nodes or frozenset()
+        self._search_line.setVisible(self.applied_filter != EventFilter() or self._is_typing or self._has_message)
         noun = "members" if self._view.latest.server == "member" else "nodes"
         text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
         self.nodes.show_parts(self._view.names.of(text), "close" if nodes else "chevron_down")
@@ -210,9 +221,9 @@ class TimelineHeader(QWidget):
         self.nodes.setAccessibleName("Show all nodes" if nodes else "Nodes")
 
     def _node_clicked(self) -> None:
-        if self.filter.nodes is not None:
+        if self.applied_filter.nodes is not None:
             self.choose_node(None)
-            self._view.open_node(None)
+            self._view.navigator.open_node(None)
             return
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
@@ -260,4 +271,4 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._blurred)
         self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
-        self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
+        self._view.navigator.moved.connect(self._show_filter)

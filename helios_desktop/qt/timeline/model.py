@@ -105,6 +105,11 @@ class TimelineModel(QAbstractListModel):
         self._opened = self._opened - keys if line.is_open else self._opened | keys
         self.show(self._groups)
 
+    def collapse(self) -> None:
+        """Collapse all groups."""
+        self._opened = set()
+        self.show(self._groups)
+
     def _lines(self) -> Iterator[Line]:
         zone, above = clock_style(self._view.times), None
         ends_ns = (self._view.end_ns, *(ends.row.at_ns for ends in (*self._groups[:1], *self._groups[-1:])))

@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
+from typing import Final
 
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, Qt, QTimer, Signal
@@ -30,10 +31,12 @@ from helios_desktop.qt.timeline.loader import STEP, Loader, Page, Pager
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
 
-SpanNs = tuple[EpochNs, EpochNs]
+_SETTLED_MS: Final = 200
+"""The rows of a selected range are loaded as soon as the wheel has stopped for this long."""
 
 
 class TimelinePanel(QWidget):
@@ -48,17 +51,13 @@ class TimelinePanel(QWidget):
         page: The loaded rows.
         totals: The counts by kind of the last page without a filter; None until such a page is loaded.
         is_loading: Another page is being loaded.
-        pinned_ns: Returns the time that is pinned on the graphs, or None. The owner sets this function.
     """
 
-    row_opened = Signal(object)
-    """The user wants to see this `Row`."""
     page_changed = Signal()
 
     def __init__(self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None]) -> None:
         super().__init__()
         self._view, self._tasks, self._length_s = view, tasks, length_s
-        self.pinned_ns: Callable[[], EpochNs | None] = lambda: None
         self.header = TimelineHeader(view)
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
@@ -69,8 +68,7 @@ class TimelinePanel(QWidget):
         self._loader: Loader | None = None
         self._loading = LatestTask(tasks)
         self._file: OpenFile | None = None
-        self._selected_ns: SpanNs | None = None
-        self._following_ns: SpanNs | None = None
+        self._settled = QTimer(self, singleShot=True, interval=_SETTLED_MS)
         self._asked: Query | None = None
         self._periodic: int | None = None  # their count, which comes after the page
         self._problem = ""
@@ -110,10 +108,19 @@ class TimelinePanel(QWidget):
 
         A start or an end in the search field replaces the graphs' range.
         """
-        chosen, span_ns = self.header.filter, self._selected_ns or self._following_ns
-        if span_ns is not None and chosen.since_ns is None and chosen.until_ns is None:
-            chosen = replace(chosen, since_ns=span_ns[0], until_ns=span_ns[1] if self._selected_ns else None)
+        chosen = self.header.applied_filter
+        if chosen.since_ns is None and chosen.until_ns is None:
+            since_ns, until_ns = self._range_ns()
+            chosen = replace(chosen, since_ns=since_ns, until_ns=until_ns)
         return Query(self.header.chips.kinds, chosen)
+
+    def _range_ns(self) -> tuple[EpochNs | None, EpochNs | None]:
+        viewpoint = self._view.viewpoint
+        if viewpoint.range_s is not None:
+            return round(viewpoint.range_s[0] * NS), round(viewpoint.range_s[1] * NS)
+        if length_s := self._length_s():
+            return (viewpoint.paused_ns or self._view.end_ns) - length_s * NS, None
+        return None, None
 
     def incidents(self) -> Sequence[Incident]:
         """Return all incidents, oldest first, also those that the filter hides."""
@@ -156,24 +163,9 @@ class TimelinePanel(QWidget):
             return
         if self._origin != self._wanted_origin():
             self.reload()  # the recording has begun or ended
-        if self._view.incident is None:  # the rows stay while the graphs show an incident
-            self._follow_length()
         self._is_behind = self.is_loading
         if self._has_page and not self.is_loading and (self._origin[1] is not None or self.query != self._asked):
             self._load(Pager.held if self._is_held else Pager.followed)
-
-    def _follow_length(self) -> None:
-        length_s, end_ns, before = self._length_s(), self._view.end_ns, self._following_ns
-        is_new = length_s != (before and (before[1] - before[0]) // NS)
-        if is_new or self._view.is_present:
-            self._following_ns = (end_ns - length_s * NS, end_ns) if length_s else None
-        if is_new:
-            self._show_query()
-
-    def show_range(self, span_ns: SpanNs | None) -> None:
-        """List only the rows in the graphs' selected range: (start, end), or None to clear it."""
-        self._selected_ns = span_ns
-        self._show_query()
 
     def scroll_to(self, at_ns: EpochNs, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
         """Load the rows around a time in the background, and scroll to them.
@@ -190,13 +182,6 @@ class TimelinePanel(QWidget):
                 self.rows.scrollTo(self.rows.currentIndex(), RowList.ScrollHint.PositionAtCenter)
 
         self._load(partial(Pager.around, at_ns=at_ns) if self._may_lack(at_ns) else Pager.held, show)
-
-    def select(self, number: int) -> None:
-        """Load and select the row of the event with this number, in the background. A deleted event is ignored."""
-        current = self.rows.current
-        if (current is None or current.event != number) and (event := self.read(number)) is not None:
-            self.rows.clearSelection()
-            self.scroll_to(event.at_ns, lambda row: row.event == number)
 
     def step_to_incident(self, step: int) -> None:
         """Open the next incident (1) or the previous one (-1), from the selected row or the selected time."""
@@ -240,7 +225,7 @@ class TimelinePanel(QWidget):
         if self._origin != (None, None):
             self._file = None if path is None else OpenFile(path)
             self._loader = Loader(path, self._origin[1])
-        self._show_query()
+        self.show_query()
 
     @property
     def _is_held(self) -> bool:
@@ -260,22 +245,39 @@ class TimelinePanel(QWidget):
             not (self._has_page and rows) or at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
         )
 
-    def _show_query(self) -> None:
-        """Begin again with the rows of the pinned time, or the newest. The opened one stays selected among them."""
+    def show_query(self) -> None:
+        """Load the rows of `query` from the start: those around the selection, or else the newest."""
+        self._settled.stop()
         self._has_page, self._periodic = False, None
-        current = self.rows.current
-
-        def is_current(row: Row) -> bool:
-            return current is not None and row.key == current.key
-
-        def show() -> None:
-            if not self.rows.select(is_current):
-                self.rows.scrollToTop()
-
-        if (pinned_ns := self.pinned_ns()) is None:
-            self._load(Pager.newest, show)
+        if (at_ns := _time_of_selection(self._view.viewpoint)) is None:
+            self._load(Pager.newest, self.rows.scrollToTop)
         else:
-            self.scroll_to(pinned_ns, is_current)
+            self.scroll_to(at_ns, self._is_selected)
+
+    def _is_selected(self, row: Row) -> bool:
+        return self._view.viewpoint.selects(row)
+
+    def _follow(self, before: Viewpoint) -> None:
+        now = self._view.viewpoint
+        if (now.row, now.incident) != (before.row, before.incident) and not self._is_opening:
+            self.rows.clearSelection()
+        if now.range_s not in (before.range_s, None):
+            self._loading.cancel()
+            self.is_loading = self._loader is not None
+            self._settled.start()
+        elif (now.range_s, now.node) != (before.range_s, before.node):
+            self.show_query()
+        elif not self._is_opening:
+            self._scroll_to_selection(before)
+
+    def _scroll_to_selection(self, before: Viewpoint) -> None:
+        now = self._view.viewpoint
+        is_other_time, is_paused = now.at_ns != before.at_ns, now.at_ns == now.paused_ns
+        is_other_row = now.row not in (before.row, None) or now.incident not in (before.incident, None)
+        if is_other_time and now.at_ns is None and not is_other_row:
+            self.follow_present()
+        elif (is_other_row or (is_other_time and not is_paused)) and (at_ns := _time_of_selection(now)):
+            self.scroll_to(at_ns, self._is_selected)
 
     def _load(self, make: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
         query, zone, shown = self.query, clock_style(self._view.times), self.page if self._has_page else Page()
@@ -371,31 +373,25 @@ class TimelinePanel(QWidget):
 
     def follow_present(self) -> None:
         """Scroll to the newest rows, and keep them in view."""
-        if not self._is_opening:
-            if self._is_reading or ((row := self.rows.current) is not None and row.incident is not None):
-                self.rows.selectionModel().clear()
-            self._load(Pager.newest, self.rows.scrollToTop)
+        if self._is_reading:
+            self.rows.selectionModel().clear()
+        self._load(Pager.newest, self.rows.scrollToTop)
+
+    def _reset_list(self) -> None:
+        self.rows.selectionModel().clear()
+        self.model.collapse()
+        self.follow_present()
 
     def _show_new_incidents(self) -> None:
-        self._view.open_node(None)
         self.header.clear()
         self._view.navigator.go_live()
 
     def _open_row(self, row: Row) -> None:
-        self._is_opening = True  # an incident that lasts leads to the present, but the rows must stay
+        self._is_opening = True  # the row is selected already, and must stay under the pointer
         try:
-            self.row_opened.emit(row)
+            self._view.navigator.open_row(row)
         finally:
             self._is_opening = False
-
-    def _select_incident(self) -> None:
-        shown = self._view.navigator.incident
-
-        def is_its(row: Row | None) -> bool:
-            return bool(shown and row and row.incident and row.incident.key == shown.incident.key)
-
-        if shown is not None and not self._is_opening and not is_its(self.rows.current):
-            self.scroll_to(shown.incident.since_ns, is_its)
 
     def _show_notes(self) -> None:
         current = self.rows.current
@@ -417,7 +413,7 @@ class TimelinePanel(QWidget):
 
     def _connect(self) -> None:
         header, rows, view = self.header, self.rows, self._view
-        header.changed.connect(self._show_query)
+        header.changed.connect(self.show_query)
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
@@ -428,12 +424,19 @@ class TimelinePanel(QWidget):
         rows.customContextMenuRequested.connect(self._show_menu)
         rows.copy_requested.connect(self._copier.text)
         rows.opened.connect(self._open_row)
-        view.navigator.present_requested.connect(self.follow_present)
+        view.navigator.present_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
-        view.navigator.incident_opened.connect(self._select_incident)
+        view.navigator.moved.connect(self._follow)
+        self._settled.timeout.connect(self.show_query)
         view.notes_changed.connect(self._show_notes)
-        view.appearance_changed.connect(self._show_query)
+        view.appearance_changed.connect(self.show_query)
         view.appearance_changed.connect(rows.viewport().update)
+
+
+def _time_of_selection(viewpoint: Viewpoint) -> EpochNs | None:
+    if viewpoint.row is not None:
+        return viewpoint.row.at_ns
+    return viewpoint.at_ns if viewpoint.incident is None else viewpoint.incident.incident.since_ns
 
 
 def _counts_periodic(query: Query) -> bool:

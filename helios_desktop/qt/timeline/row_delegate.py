@@ -5,7 +5,7 @@ from math import ceil
 from typing import Final
 
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen
+from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPainterStateGuard, QPen
 from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 
 from helios_desktop.core.model.event_types import Severity
@@ -53,21 +53,25 @@ class RowDelegate(QStyledItemDelegate):
         line, theme, window = self._model.lines[index.row()], self._view.theme, option.widget.window()
         px = measures_for(window.width()).body
         area = QRectF(0, option.rect.y(), option.widget.width() - OUTDENT // 2, option.rect.height())
-        painter.save()
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        if line.heading:
-            _write(painter, OUTDENT, area, line.heading, ui_font(px, QFont.Weight.DemiBold), theme.text)
-        else:
-            has_ring = option.state & QStyle.StateFlag.State_HasFocus and window.testAttribute(
-                Qt.WidgetAttribute.WA_KeyboardFocusChange
-            )
-            is_selected = option.state & QStyle.StateFlag.State_Selected
-            if has_ring or is_selected or line.key == self.pointed or option.state & QStyle.StateFlag.State_MouseOver:
-                painter.setPen(QPen(theme.accent, 2) if has_ring else QPen(Qt.PenStyle.NoPen))
-                painter.setBrush(theme.dialog_button if is_selected else theme.surface)
-                painter.drawRoundedRect(area.adjusted(1, 1, -1, -1), RADIUS, RADIUS)
-            self._draw(painter, line, area, px)
-        painter.restore()
+        with QPainterStateGuard(painter):
+            painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+            if line.heading:
+                _write(painter, OUTDENT, area, line.heading, ui_font(px, QFont.Weight.DemiBold), theme.text)
+            else:
+                has_ring = option.state & QStyle.StateFlag.State_HasFocus and window.testAttribute(
+                    Qt.WidgetAttribute.WA_KeyboardFocusChange
+                )
+                is_selected = option.state & QStyle.StateFlag.State_Selected
+                if (
+                    has_ring
+                    or is_selected
+                    or line.key == self.pointed
+                    or option.state & QStyle.StateFlag.State_MouseOver
+                ):
+                    painter.setPen(QPen(theme.accent, 2) if has_ring else QPen(Qt.PenStyle.NoPen))
+                    painter.setBrush(theme.dialog_button if is_selected else theme.surface)
+                    painter.drawRoundedRect(area.adjusted(1, 1, -1, -1), RADIUS, RADIUS)
+                self._draw(painter, line, area, px)
 
     def _draw(self, painter: QPainter, line: Line, area: QRectF, px: int) -> None:
         view, theme, row = self._view, self._view.theme, line.row

@@ -11,6 +11,7 @@ from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPa
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
 from helios_desktop.core.model.timestamps import EpochNs
+from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.grouping import unbundled
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
@@ -97,13 +98,15 @@ class RowList(QListView):
             self.scrollTo(self._model.index(place), QAbstractItemView.ScrollHint.PositionAtCenter)
 
     def point(self, at_ns: EpochNs | None) -> None:
-        """Highlight the visible row that is nearest to a time.
+        """Highlight the row of the fault at a time, or else the visible row that is nearest to it.
 
         Args:
             at_ns: The time. None, or a time outside the visible rows, highlights no row.
         """
         keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, None
-        if at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
+        if at_ns is not None and (fault := fault_at(self._view.periods or (), at_ns)):
+            nearest = fault.key
+        elif at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
             nearest = keys[min(keys, key=lambda row_ns: abs(row_ns - at_ns))]
         if nearest != self.delegate.pointed:
             self.delegate.pointed = nearest
@@ -236,11 +239,11 @@ class RowList(QListView):
         super().paintEvent(event)
         self._place_button()
         if not self._model.lines:
-            painter = QPainter(self.viewport())
-            painter.setFont(ui_font(measures_for(self.window().width()).body))
-            painter.setPen(self._view.theme.text_secondary)
-            area = QRect(OUTDENT, 0, self.width(), self._row_px)
-            painter.drawText(area, Qt.AlignmentFlag.AlignVCenter, self.accessibleDescription())
+            with QPainter(self.viewport()) as painter:
+                painter.setFont(ui_font(measures_for(self.window().width()).body))
+                painter.setPen(self._view.theme.text_secondary)
+                area = QRect(OUTDENT, 0, self.width(), self._row_px)
+                painter.drawText(area, Qt.AlignmentFlag.AlignVCenter, self.accessibleDescription())
         keys = [line.key for line in self._in_view()]
         if not self._paints or self._paints[-1][1] != keys:
             self._paints.append((time.monotonic_ns() // 1_000_000, keys))

@@ -4,7 +4,7 @@ import html
 
 from PySide6.QtCore import QSize, Qt
 from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QResizeEvent
-from PySide6.QtWidgets import QFrame, QLabel, QSizePolicy, QWidget
+from PySide6.QtWidgets import QFrame, QGraphicsOpacityEffect, QLabel, QSizePolicy, QWidget
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.qt.style.icons import ICON_PX, symbol_pixmap
@@ -78,9 +78,10 @@ class ElidedLabel(QLabel):
             return
         room = self.contentsRect()
         text = self.fontMetrics().elidedText(self.text(), Qt.TextElideMode.ElideRight, room.width())
-        self.style().drawItemText(
-            QPainter(self), room, self.alignment(), self.palette(), self.isEnabled(), text, self.foregroundRole()
-        )
+        with QPainter(self) as painter:
+            self.style().drawItemText(
+                painter, room, self.alignment(), self.palette(), self.isEnabled(), text, self.foregroundRole()
+            )
 
 
 class Text(ElidedLabel):
@@ -252,3 +253,12 @@ def _show_whole_line(widget: QWidget, before: str, line: str) -> str:
 def plain_tip(text: str) -> str:
     """Escape text from a server for a tool tip, where Qt could interpret it as markup."""
     return f"<span>{html.escape(text).replace(chr(10), '<br>')}</span>" if "<" in text else text
+
+
+def show_dimmed(widget: QWidget, *, is_dimmed: bool) -> None:
+    """Dim a widget with all its children, because its values are about to be replaced; or show it normally."""
+    effect = widget.findChild(QGraphicsOpacityEffect, options=Qt.FindChildOption.FindDirectChildrenOnly)
+    if effect is not None:
+        effect.setEnabled(is_dimmed)
+    elif is_dimmed:
+        widget.setGraphicsEffect(QGraphicsOpacityEffect(widget, opacity=0.6))

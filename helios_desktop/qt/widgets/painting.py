@@ -5,7 +5,7 @@ from functools import lru_cache
 from typing import Final
 
 from PySide6.QtCore import QPointF, QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen, QPolygonF
+from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPainterStateGuard, QPen, QPolygonF
 
 from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS, SMALL
@@ -86,12 +86,11 @@ def fit_name(names: ShortNames, name: str, px: int, width: float, weight: QFont.
 
 def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: float = RADIUS) -> None:
     """Fill `area` with `colour`, with the corners rounded by `radius` pixels."""
-    painter.save()
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    painter.setPen(Qt.PenStyle.NoPen)
-    painter.setBrush(colour)
-    painter.drawRoundedRect(area, radius, radius)
-    painter.restore()
+    with QPainterStateGuard(painter):
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        painter.setPen(Qt.PenStyle.NoPen)
+        painter.setBrush(colour)
+        painter.drawRoundedRect(area, radius, radius)
 
 
 def draw_graph(
@@ -122,12 +121,11 @@ def draw_graph(
             lines.append(QPolygonF())
         if since <= time <= until:
             lines[-1].append(QPointF(area.left() + (time - since) * wide, area.bottom() - value * high))
-    painter.save()
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    painter.setPen(pen)
-    for line in lines:
-        painter.drawPolyline(line)
-    painter.restore()
+    with QPainterStateGuard(painter):
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        painter.setPen(pen)
+        for line in lines:
+            painter.drawPolyline(line)
 
 
 def round_axis_top(value: float) -> float:
@@ -165,16 +163,15 @@ def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme) ->
     if not word:
         return at.x()
     area = QRectF(at.x(), at.y() - _LABEL_PX / 2, measure_text(word, SMALL, SEMIBOLD) + SMALL, _LABEL_PX)
-    painter.save()
-    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-    if is_production(word):
-        painter.setPen(theme.text)
-        draw_background(painter, area.adjusted(0, 1, 0, -1), theme.mark, _LABEL_RADIUS)
-    else:
-        painter.setPen(theme.text_secondary)
-        painter.setBrush(Qt.BrushStyle.NoBrush)
-        painter.drawRoundedRect(area.adjusted(0.5, 1.5, -0.5, -1.5), _LABEL_RADIUS, _LABEL_RADIUS)
-    painter.setFont(ui_font(SMALL, SEMIBOLD))
-    painter.drawText(area, Qt.AlignmentFlag.AlignCenter, word)
-    painter.restore()
+    with QPainterStateGuard(painter):
+        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+        if is_production(word):
+            painter.setPen(theme.text)
+            draw_background(painter, area.adjusted(0, 1, 0, -1), theme.mark, _LABEL_RADIUS)
+        else:
+            painter.setPen(theme.text_secondary)
+            painter.setBrush(Qt.BrushStyle.NoBrush)
+            painter.drawRoundedRect(area.adjusted(0.5, 1.5, -0.5, -1.5), _LABEL_RADIUS, _LABEL_RADIUS)
+        painter.setFont(ui_font(SMALL, SEMIBOLD))
+        painter.drawText(area, Qt.AlignmentFlag.AlignCenter, word)
     return area.right()

@@ -90,7 +90,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     yield Action(
         "verdict.why",
         "&Explain cluster health",
-        partial(_toggle_why, panels),
+        partial(navigator.toggle_page, "why"),
         MenuSection.DETAILS,
         "Ctrl+I",
         needs=needs_data,
@@ -100,7 +100,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     yield Action(
         "panel.demo",
         "Inject fa&ults",
-        partial(side.toggle, "demo"),
+        partial(navigator.toggle_page, "demo"),
         MenuSection.DETAILS,
         needs=needs_demo,
         is_on=partial(side.is_open, "demo"),
@@ -158,14 +158,6 @@ def _jump(panels: Panels, step: int) -> None:
 def _show_only(panels: Panels, *kinds: RowKind) -> None:
     panels.timeline.header.choose(EventFilter())
     panels.timeline.header.chips.choose(*kinds)
-
-
-def _toggle_why(panels: Panels) -> None:
-    side = panels.side
-    if side.is_open("why"):
-        side.close_page()
-    else:
-        panels.show_why()
 
 
 def _toggle_full_screen(window: QWidget) -> None:

@@ -291,7 +291,11 @@ class ClusterCard(RowButton):
     def paintEvent(self, event: QPaintEvent) -> None:
         """Draw the commits below the labels."""
         super().paintEvent(event)
-        painter, theme, summary = QPainter(self), self._view.theme, self.summary
+        with QPainter(self) as painter:
+            self._paint_commits(painter)
+
+    def _paint_commits(self, painter: QPainter) -> None:
+        theme, summary = self._view.theme, self.summary
         ink = theme.band(summary.level).text
         graph = QRectF(OUTDENT, self.height() - OUTDENT - _GRAPH_PX, self.width() - 2 * OUTDENT, _GRAPH_PX)
         line = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark

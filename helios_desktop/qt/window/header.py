@@ -25,7 +25,6 @@ from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.commands import shown_keys
-from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
@@ -37,6 +36,7 @@ from helios_desktop.qt.widgets.labels import (
     Badge,
     ElidedLabel,
     make_label,
+    show_dimmed,
     show_health,
     show_kind,
     show_text,
@@ -72,13 +72,10 @@ class Header(QFrame):
 
     Args:
         view: Supplies the cluster and the shown time.
-        is_explained: Returns whether the page that *Why?* opens is already shown.
-        is_zoomed: Returns whether the graphs show a time range that does not follow the present.
     """
 
-    def __init__(self, view: ViewContext, is_explained: Callable[[], bool], is_zoomed: Callable[[], bool]) -> None:
+    def __init__(self, view: ViewContext) -> None:
         super().__init__()
-        self._is_explained, self._is_zoomed = is_explained, is_zoomed
         self._view = view
         self._problems = ProblemTracker()
         self.headline = Headline("", "", "")
@@ -113,7 +110,7 @@ class Header(QFrame):
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
-        view.incident_changed.connect(self.refresh)
+        view.navigator.moved.connect(self.refresh)
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
         """Add two buttons at the right of the headline, which are shown only for the demo.
@@ -144,6 +141,11 @@ class Header(QFrame):
         if source.state.is_disconnected:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
         self._now = headline.text
+        show_dimmed(self.heading, is_dimmed=view.is_loading)
+        if view.is_loading:
+            self._show_bar()
+            self._show_actions(ClusterHealth(level=self._level), None)
+            return
         if (past := view.past) is not None:
             headline = Headline(view.names.shorten(health.headline), past.duration, view.names.shorten(health.detail))
             if past.incident is None and health.leader and view.warnings:
@@ -180,7 +182,7 @@ class Header(QFrame):
             else self.headline.text
         )
         text = f"{self.headline.text}. {self.headline.sentence} {self.headline.warning}".rstrip()
-        if state != self._announced and text != self._announcement and self.headline.text != LOADING:
+        if state != self._announced and text != self._announcement:
             self._announced, self._announcement = state, text
             announce(self, text)
 
@@ -220,7 +222,7 @@ class Header(QFrame):
         view, navigator = self._view, self._view.navigator
         if navigator.selected is not None:
             return "Go live" if view.live else "Show all", navigator.go_back
-        if self._is_zoomed():
+        if view.viewpoint.zoom_s is not None:
             return "Reset zoom", navigator.go_back
         return ("Pause", navigator.pause) if view.live else (view.wording.close, navigator.close)
 
@@ -271,7 +273,7 @@ class Header(QFrame):
         for button, is_offered in (
             (self.turn_on, is_off),
             (self.wait, bool(wait)),
-            (self.why, (is_wrong or is_unexplained) and not self._is_explained()),
+            (self.why, (is_wrong or is_unexplained) and self._view.viewpoint.page != "why"),
             (self.reconnect, is_lost and not needs_login),
             (self.sign_in, needs_login),
             *((button, self._view.demo is not None and self._view.is_present) for button in self._demo_buttons),

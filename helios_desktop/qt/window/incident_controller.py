@@ -22,48 +22,29 @@ class IncidentController:
     def __init__(self, view: ViewContext, side: SidePanel, charts: GraphsPanel) -> None:
         self._view, self._side, self._charts = view, side, charts
         self._refreshed: object = None
-        view.leaving_cluster.connect(self._leave)
+        view.navigator.moved.connect(self._update)
         view.time_changed.connect(self._update)
-        view.navigator.incident_opened.connect(self._open)
+        view.navigator.incident_opened.connect(self._zoom)
         view.appearance_changed.connect(self._update)
-        side.closed.connect(self.refresh)
 
     def refresh(self) -> None:
-        """Update the description of an ongoing incident, once per second or if the headline changes.
-
-        If the user has closed the *Why?* page, close the incident too.
-        """
-        view, is_open = self._view, self._side.is_open("why")
-        seen = is_open and (view.end_ns // NS, view.health.headline)
-        if seen == self._refreshed:
-            return
-        self._refreshed = seen
-        if not is_open:
-            view.navigator.incident = None
-        self._update()
-
-    def explain_headline(self) -> None:
-        """Open the *Why?* page for the health at the shown time, in place of an opened incident."""
-        self._view.navigator.incident = None
-        self._open()
-
-    def _open(self) -> None:
+        """Update the description of an ongoing incident, once per second or if the headline changes."""
         view = self._view
-        view.open_node(None)
-        self._side.open("why")
-        self._refreshed = None
-        self._update()
-        if view.navigator.incident is not None and view.description is not None and not view.is_present:
-            self._charts.zoom_to(*view.description.range_ns)
+        seen = self._side.is_open("why") and (view.end_ns // NS, view.health.headline)
+        if seen != self._refreshed:
+            self._refreshed = seen
+            self._update()
 
-    def _leave(self) -> None:
-        if self._side.is_open("why"):
-            self._side.close_page()
+    def _zoom(self) -> None:
+        if self._view.description is not None and not self._view.is_present:
+            self._charts.zoom_to(*self._view.description.range_ns)
 
     def _description(self) -> IncidentDescription | None:
         view, shown, source = self._view, self._view.navigator.incident, self._view.source
         if source is None or not self._side.is_open("why"):
             return None
+        if shown is None and view.is_loading:
+            return view.description
         named = headline_incident(view.state, view.health) if view.past is None else view.past.incident
         incident, last_ns = shown or (named, named.active_ns if named else None)
         if incident is None:

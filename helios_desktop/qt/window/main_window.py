@@ -128,7 +128,6 @@ class MainWindow(QMainWindow):
             self._tasks,
             self.view,
             self.panels.charts,
-            selected=lambda: None if self.panels.side.is_open("why") else self.panels.inspector.row,
             show_error=self.show_error,
             saved=self._start_controller.add_recording,
         )
@@ -361,8 +360,7 @@ class MainWindow(QMainWindow):
         navigator, header = self.view.navigator, self.panels.header
         self.view.source_changed.connect(self._follow_source)
         navigator.changed.connect(self._follow_navigator)
-        self.view.time_changed.connect(self._enable_actions)
-        self.view.incident_changed.connect(self._enable_actions)
+        navigator.moved.connect(self._enable_actions)
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
         self.commands.explain(header.search, "palette.open")
@@ -420,7 +418,7 @@ class MainWindow(QMainWindow):
                 navigator.show,
                 self._connect_controller.open_saved,
             ),
-            lambda: node_entries(self.view.source, self.view.open_node, self.panels.timeline.header.choose_node),
+            lambda: node_entries(self.view.source, navigator.open_node, self.panels.timeline.header.choose_node),
             lambda: incident_entries(
                 self.panels.timeline.incidents(),
                 navigator.open_incident,

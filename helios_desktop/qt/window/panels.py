@@ -14,7 +14,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.row import Row, RowKind
+from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu, offered_graphs, toggle_in_view
@@ -62,15 +62,13 @@ class Panels(QWidget):
     Attributes:
         header: The window places it above this page.
         banner: The window places it below this page.
-        selected: The number of the selected event, if any.
     """
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
         self._settings = settings
-        self.selected: int | None = None
-        self.header = Header(view, lambda: self.side.is_open("why"), lambda: self.charts.range.selected is not None)
+        self.header = Header(view)
         self.banner = Banner(view)
         self.nodes = NodeCards(view)
         self.node = NodeDetails(view, tasks)
@@ -86,23 +84,13 @@ class Panels(QWidget):
         self.faults = ToolButton("Other faults…", kind="filled")
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
-        self.side = SidePanel(settings, self._main)
+        self.side = SidePanel(view.navigator, settings, self._main)
         self.splitter = _splitter()
         self._graphs_pane, self._lists_pane = QWidget(), QWidget()
         self._is_wide: bool | None = None
         self._build()
         self._connect_signals()
         self._incidents = IncidentController(view, self.side, self.charts)
-
-    def _show_source(self) -> None:
-        """Keep the selection after signing in again, because the events have the numbers of the journal."""
-        source = self._view.source
-        if source is None or source.recording_path is None:
-            self._deselect()
-        if self._view.demo is None and self.side.is_open("demo"):
-            self.side.hide()
-        self.timeline.show_source()
-        self.inspector.show_event(self.selected, self.inspector.row)
 
     def add_to_pacer(self, pacer: Pacer) -> None:
         """Make `pacer` refresh the header, the banner and the panels of this page. Call it once."""
@@ -127,35 +115,18 @@ class Panels(QWidget):
         self.header.refresh()
 
     def seek(self, number: int) -> None:
-        """Select the event with this number, and its time."""
-        if number != self.selected:
-            self.selected = number
-            self.inspector.show_event(number)
-        self.timeline.select(number)
+        """Select the event with this number, and its time. A deleted event is ignored."""
         if (event := self.timeline.read(number)) is not None:
-            self._view.navigator.select_time(event.at_ns)
-
-    def _open_row(self, row: Row) -> None:
-        navigator, at_ns = self._view.navigator, None if row.is_lasting else (row.at_ns + row.until_ns) // 2
-        if row.incident is not None:
-            navigator.open_incident(row.incident, at_ns)
-            return
-        self.selected = row.event
-        navigator.select_time(at_ns)
-        self.inspector.show_event(row.event, row)
-        self.side.open("inspector")
+            self._view.navigator.select_time(event.at_ns, event_row(number, event))
 
     def _open_sample(self, graph: GraphDefinition, line: GraphLine, sample: Point) -> None:
-        def select(message: Observation) -> None:
-            origin = message.received_ns, message.observer, RowKind.PERIODIC
-            self.timeline.scroll_to(message.received_ns, lambda row: (row.at_ns, row.observer, row.kind) == origin)
-
         at_ns, text = time_ns(sample), f"{graph.title}, {line.name}: {graph.value_text(sample[1])}"
-        self.selected = None
-        self._view.navigator.select_time(at_ns)
         row = Row(key=f"{text} {at_ns}", at_ns=at_ns, kind=RowKind.PERIODIC, type="sample", subject=text)
-        self.inspector.show_sample(row, line.key, select)
-        self.side.open("inspector")
+        self._view.navigator.open_row(row, line.key)
+
+    def _scroll_to_message(self, message: Observation) -> None:
+        origin = message.received_ns, message.observer, RowKind.PERIODIC
+        self.timeline.scroll_to(message.received_ns, lambda row: (row.at_ns, row.observer, row.kind) == origin)
 
     def add_actions(self, commands: Commands) -> None:
         """Add *Incident report*, *Copy as text* and *Bookmark* to the *Why?* page and the event details. Call it once.
@@ -179,18 +150,16 @@ class Panels(QWidget):
         unread = [observer.not_understood for observer in view.state.observers.values() if observer.not_understood]
         if unread and worst is None:
             last = max(unread, key=lambda known: known.at_ns)
-            self.selected = None
-            self.inspector.show_message("The last message that was not understood", last.value, last.observation)
-            self.side.open("inspector")
+            title, at_ns = "The last message that was not understood", last.observation.received_ns
+            row = Row(key=title, at_ns=at_ns, kind=RowKind.OTHER, type="message", subject=title, rest=last.value)
+            view.navigator.open_message(row, last.observation)
             return
         node = (worst and worst.node) or view.health.leader or next(iter(view.state.nodes), None)
-        view.open_node(node)
-        self._show_node()
+        view.navigator.open_node(node)
 
     def show_why(self) -> None:
         """Open the explanation of the health in the side panel."""
-        self._incidents.explain_headline()
-        self.header.refresh()
+        self._view.navigator.open_page("why")
 
     def close_files(self) -> None:
         """Close the files that the timeline and the graphs read. Call it when the window shuts down."""
@@ -282,38 +251,15 @@ class Panels(QWidget):
             self._share_height()
         return False
 
-    def _show_node(self) -> None:
-        if self._view.node is not None:
-            self.side.open("node")
-        elif self.side.is_open("node"):
-            self.side.hide()
-
-    def _deselect(self) -> None:
-        self.selected = None
-        self.inspector.show_event(None)
-
-    def _clear_selection(self) -> None:
-        self._deselect()
+    def _leave_cluster(self) -> None:
         self._peak, self.header.summary = Peak(), None
         self.timeline.header.clear()
-        self.timeline.show_range(None)
-        if self.side.is_open("inspector"):
-            self.side.close_page()
-
-    def _close_side(self) -> None:
-        if not self.side.isHidden():
-            self.side.close_page()
-
-    def _side_closed(self, key: str) -> None:
-        self.header.refresh()
-        if key == "node":
-            self._view.open_node(None)
-        elif key == "inspector":
-            self._deselect()
 
     def _build(self) -> None:
-        for key, page in (("why", self.why), ("node", self.node), ("inspector", self.inspector), ("demo", self.demo)):
-            self.side.add(key, page)
+        self.side.add("why", self.why)
+        self.side.add("node", self.node)
+        self.side.add("inspector", self.inspector)
+        self.side.add("demo", self.demo)
         self.header.add_demo_buttons(self.faults, self.demo.leader)
         self._graphs_pane.setLayout(vbox(self.charts, None, margins=(MARGIN, 0, MARGIN, 0)))
         rows = _splitter()
@@ -330,43 +276,38 @@ class Panels(QWidget):
 
     def _connect_signals(self) -> None:
         view = self._view
-        view.node_changed.connect(self._show_node)
         for part in (self.header, self.banner, self.nodes):
             view.time_changed.connect(part.refresh)
         self.side.installEventFilter(self)
         self.splitter.installEventFilter(self)
         self.splitter.splitterMoved.connect(self._keep_split)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
-        view.navigator.present_requested.connect(self._close_side)
-        view.leaving_cluster.connect(self._clear_selection)
-        view.source_changed.connect(self._show_source)
-        view.navigator.incident_opened.connect(self._deselect)
+        view.leaving_cluster.connect(self._leave_cluster)
+        view.source_changed.connect(self.timeline.show_source)
         self.why.graph_chosen.connect(partial(toggle_in_view, self.charts))
         self.charts.shown.changed.connect(self.why.redraw)
-        self.side.closed.connect(self._side_closed)
-        self.faults.clicked.connect(lambda: self.side.toggle("demo"))
+        self.faults.clicked.connect(lambda: view.navigator.toggle_page("demo"))
         self.header.why.clicked.connect(self.show_why)
         self.header.live.clicked.connect(self._show_connection)
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
-        for changed in (self.charts.range.changed, self.charts.updated, view.appearance_changed):
+        for changed in (
+            view.navigator.moved,
+            self.charts.range.length_changed,
+            self.charts.updated,
+            view.appearance_changed,
+        ):
             changed.connect(lambda: range_menu.show_range(view.times, view.present_ns))
         range_menu.show_range(view.times, view.present_ns)
-        self.charts.range.changed.connect(self.header.refresh)
         self.charts.heights_changed.connect(self._share_height)
-        self.charts.range_selected.connect(self.timeline.show_range)
-        self.charts.pinned.connect(self.timeline.scroll_to)
         self.charts.labels.sample_opened.connect(self._open_sample)
-        self.timeline.pinned_ns = lambda: self.charts.visible_time(self.charts.pinned_ns)
-        self.charts.reset.connect(self.timeline.follow_present)
         self.timeline.page_changed.connect(
             lambda: self.charts.show_rows(self.timeline.page.notes, self.timeline.page.periods)
         )
         self.timeline.page_changed.connect(self._summarize)
         self.charts.updated.connect(self._place_graph_list)
         self.charts.updated.connect(self._summarize)
-        self.charts.event_activated.connect(self.timeline.select)
         self.inspector.event_activated.connect(self.seek)
-        self.timeline.row_opened.connect(self._open_row)
+        self.inspector.message_found.connect(self._scroll_to_message)
         self.timeline.rows.pointed.connect(self.charts.point)
         self.charts.pointed.connect(self.timeline.rows.point)
-        self.charts.range.changed.connect(self.timeline.refresh)
+        self.charts.range.length_changed.connect(self.timeline.show_query)

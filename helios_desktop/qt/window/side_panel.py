@@ -2,13 +2,15 @@
 
 from typing import Final
 
-from PySide6.QtCore import QSettings, Qt, Signal
+from PySide6.QtCore import QSettings, Qt
 from PySide6.QtGui import QFont, QHideEvent
 from PySide6.QtWidgets import QApplication, QFrame, QSplitter, QStackedWidget, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.viewpoint import SidePage, Viewpoint
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
@@ -27,6 +29,7 @@ class SidePanel(QFrame):
     """The panel at the right, with one page at a time. `add` the pages first; it is hidden until a page is opened.
 
     Args:
+        navigator: Says which page is open.
         settings: Stores the width that the user selected.
         beside: The content at the left. It is hidden while the panel is open in a window too narrow for both.
 
@@ -34,52 +37,41 @@ class SidePanel(QFrame):
         splitter: Holds `beside` and the panel. Put this widget into the layout.
     """
 
-    closed = Signal(str)
-    """The user closed the page with this key."""
-
-    def __init__(self, settings: QSettings, beside: QWidget) -> None:
+    def __init__(self, navigator: Navigator, settings: QSettings, beside: QWidget) -> None:
         super().__init__()
+        self._navigator = navigator
         self._beside = beside
         self._settings = settings
-        self._pages: dict[str, Page] = {}
+        self._pages: dict[SidePage, Page] = {}
         self.title = make_note(kind="")
         self.close_ = ToolButton("", "close")
         self._stack = QStackedWidget()
         self.splitter = QSplitter(handleWidth=1, childrenCollapsible=False)
         self._build()
+        navigator.moved.connect(self._follow)
         self.hide()
 
-    def add(self, key: str, page: Page) -> None:
-        """Add a page under the key that `open`, `is_open` and `toggle` take."""
+    def add(self, key: SidePage, page: Page) -> None:
+        """Add a page under its key in `Viewpoint.page`."""
         self._pages[key] = page
         self._stack.addWidget(page)
 
-    def is_open(self, key: str) -> bool:
+    def is_open(self, key: SidePage) -> bool:
         """Return whether the panel is open and shows the page that was added under `key`."""
-        return not self.isHidden() and self._stack.currentWidget() is self._pages[key]
+        return self._navigator.viewpoint.page == key
 
-    def open(self, key: str) -> None:
-        """Show the panel with the page that was added under `key`. An unknown key raises `KeyError`."""
-        self._stack.setCurrentWidget(self._pages[key])
-        self.show()
-        self.fit_to_window(self.window().width())
+    def _follow(self, before: Viewpoint) -> None:
+        key = self._navigator.viewpoint.page
+        if key is None:
+            focused = QApplication.focusWidget()
+            self.hide()
+            if focused is not None and self.isAncestorOf(focused):
+                self._beside.setFocus()
+        elif key != before.page:
+            self._stack.setCurrentWidget(self._pages[key])
+            self.show()
+            self.fit_to_window(self.window().width())
         self.refresh()
-
-    def close_page(self) -> None:
-        """Hide the panel. If it has the focus, the widget beside it gets the focus."""
-        key = next(key for key, page in self._pages.items() if page is self._stack.currentWidget())
-        focused = QApplication.focusWidget()
-        self.hide()
-        if focused is not None and self.isAncestorOf(focused):
-            self._beside.setFocus()
-        self.closed.emit(key)
-
-    def toggle(self, key: str) -> None:
-        """Open the page that was added under `key`, or hide the panel if that page is already shown."""
-        if self.is_open(key):
-            self.close_page()
-        else:
-            self.open(key)
 
     def refresh(self) -> None:
         """Refresh the current page and the title."""
@@ -121,7 +113,7 @@ class SidePanel(QFrame):
         self._beside.setMinimumWidth(_BESIDE_PX - self.splitter.handleWidth())
         self.setAccessibleName("Details")
         self.close_.setAccessibleName("Close")
-        self.close_.clicked.connect(self.close_page)
+        self.close_.clicked.connect(lambda: self._navigator.open_page(None))
         head = hbox(self.title, self.close_, gap=0, margins=(MARGIN, 18, MARGIN - PADDING, 0), grows=self.title)
         head.setAlignment(self.close_, Qt.AlignmentFlag.AlignTop)
         self.setLayout(vbox(head, self._stack, grows=self._stack))

@@ -32,11 +32,12 @@ def test_errors_of_all_threads_are_reported_even_without_a_log(tmp_path: Path, m
     assert (sys.excepthook, threading.excepthook) == before
 
 
-async def test_repeated_error_in_a_callback_is_shown_once() -> None:
+async def test_repeated_error_in_a_callback_is_logged_and_shown_once(caplog: pytest.LogCaptureFixture) -> None:
     messages: list[str] = []
     loop = asyncio.get_running_loop()
     loop.set_exception_handler(ErrorReporter(messages.append).handle_loop_error)
     for _attempt in range(3):
         loop.call_soon(fail)
     await asyncio.sleep(0)
+    assert caplog.messages == ["unhandled error"]
     assert messages == [f"Internal error (KeyError): the details are in {log_path()}."]

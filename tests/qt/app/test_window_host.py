@@ -217,3 +217,11 @@ async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
     await until(lambda: window.view.live not in (None, stopped))
     assert "a bug" not in window.panels.banner.text
     assert [opened.is_dead for opened in host.opened] == [False]
+
+
+async def test_file_that_was_still_loading_does_not_open_after_escape(host: WindowHost) -> None:
+    opening = asyncio.create_task(host.open_recording(REAL / "stops.tar.xz"))
+    await asyncio.sleep(0)
+    host.window.view.navigator.go_back()
+    await opening
+    assert host.window.view.source is None

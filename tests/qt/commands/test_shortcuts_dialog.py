@@ -22,7 +22,8 @@ def test_actions_with_keys_are_listed_by_menu(qtbot: QtBot) -> None:
     qtbot.addWidget(window)
     dialog = ShortcutsDialog(Commands(window, (FIND, DEMO, HOLD, BARE)), window)
     texts = [label.text() for label in dialog.findChildren(QLabel) if label.text()]
-    assert texts == [
+    assert {"Esc", "← or →", "Shift+← or Shift+→", "+ or -", "↑ or ↓"} < set(texts)
+    assert texts[: texts.index("Everywhere")] == [
         "File",
         "View",
         "Hold",
@@ -34,9 +35,4 @@ def test_actions_with_keys_are_listed_by_menu(qtbot: QtBot) -> None:
         "Find",
         "Ctrl+F or /",
         "Help",
-        "Timeline and graphs",
-        "Copy the selection",
-        "Ctrl+C",
-        "Clear, close or go back",
-        "Esc",
     ]

@@ -58,7 +58,7 @@ def test_hidden_graphs_forget_the_pointer_and_catch_up_when_shown(panel: GraphsP
     panel.show()
     assert seconds(panel) == [-50, 10]
     panel.point(at(-5))
-    show(panel.view, FakeCluster().monitor)
+    show(panel.view, FakeCluster(name="Other").monitor)
     assert panel.pointed_ns is None
     panel.range.select(START_S - 9, START_S)
     show(panel.view, live.monitor)
@@ -152,7 +152,7 @@ def test_axis_says_now_only_while_it_follows_the_present(panel: GraphsPanel, liv
     assert [flag.text for flag in drawn(panel).flags] == ["now"]
     panel.range.select(START_S - 30, START_S - 10)
     assert not drawn(panel).flags
-    panel.range.reset()
+    panel.view.navigator.select_range(None)
     panel.view.navigator.select_time(at(-20))
     assert [flag.text for flag in drawn(panel).flags] == ["22:13:00"]
 
@@ -160,7 +160,7 @@ def test_axis_says_now_only_while_it_follows_the_present(panel: GraphsPanel, liv
 def test_faults_have_a_bar_and_those_that_lose_no_member_tint_the_plots(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 40)
     show(panel.view, live.monitor)
-    panel.range.select(START_S + 5, START_S + 45)
+    panel.range.select(START_S + 5, START_S + 41)
     settle(panel)
     past = [fault_row("stopped", since_s, since_s + 2) for since_s in (0, 10)]
     panel.show_rows((), [*past, fault_row("slow_disk", 20, 25), fault_row("slow_disk", 30, None)])

@@ -125,7 +125,7 @@ async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: Main
 async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> None:
     panels, button = window.panels, window.panels.timeline.header.more_graphs
     assert (panels.graph_list.isVisible(), button.isVisible()) == (True, False)
-    panels.side.open("inspector")
+    window.view.navigator.open_page("inspector")
     assert (panels.graph_list.isVisible(), button.isVisible()) == (False, True)
     user.click(button)
     (menu,) = button.findChildren(QMenu)
@@ -135,7 +135,7 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
     checked = [action.text() for action in button.findChildren(QMenu)[-1].actions() if action.isChecked()]
     assert checked == ["sessions\t2"]
     user.press(button.findChildren(QMenu)[-1], "Esc")
-    panels.side.close_page()
+    window.view.navigator.open_page(None)
     assert panels.graph_list.isVisible()
 
 

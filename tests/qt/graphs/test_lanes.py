@@ -227,3 +227,14 @@ def test_parts_are_cut_to_the_visible_range() -> None:
     parts = [Part("", since, since + 35, "") for since in range(50, 250, 40)]
     found = boxes(parts, TimeScale(100, 200, WIDTH), lambda _part: (0,))
     assert found == [(0, 250, parts[1]), (300, 650, parts[2]), (700, WIDTH, parts[3])]
+
+
+def test_present_fault_has_a_label_even_if_an_earlier_one_must_go(qapp: QApplication) -> None:
+    lanes = lanes_in(ClusterState())
+    end_ns = lanes._scale.until_ns
+    bars = [
+        FaultBar(end_ns - 9 * NS, end_ns - 8 * NS, "a down", True, ()),
+        FaultBar(end_ns - NS, None, "b down", True, ()),
+    ]
+    _picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
+    assert [text.words for text in texts] == ["b down"]

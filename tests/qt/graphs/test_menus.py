@@ -44,7 +44,7 @@ def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -
     for number, offered, choice, expected in (
         (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Move down", both),
         (1, [enlarge, "Move up", "(Move down)", "Remove graph"], "Enlarge", ["Latency p99"]),
-        (0, ["Show all graphs\tEsc", "Move up", "(Move down)", "Remove graph"], "Move up", both[::-1]),
+        (0, ["Show all graphs", "Move up", "(Move down)", "Remove graph"], "Move up", both[::-1]),
         (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Remove", ["Commits"]),
         (0, [enlarge, "(Move up)", "(Move down)", "(Remove graph)"], "Enlarge", ["Commits"]),
     ):
@@ -75,8 +75,8 @@ def test_palette_brings_a_graph_into_view_also_with_room_for_one(panel: GraphsPa
     palette = {entry.title: entry for entry in actions.palette_entries()}
     assert palette.keys() & {"Last 5\xa0min", "Everything", "Commits"} == {"Last 5\xa0min", "Everything"}
     panel.set_heights(1, 100)
-    panel.view.open_node("node2")
-    graph(panel).isolated = "node2"
+    panel.view.navigator.open_node("node2")
+    panel.view.navigator.isolate("latency", "node2")
     palette["queue"].run()
     assert (titles(panel), panel.view.node) == (["queue"], "node2")
     palette["append_entries p50"].run()

@@ -3,8 +3,8 @@
 import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QEvent, QPoint, QPointF, Qt
-from PySide6.QtGui import QColor, QKeyEvent, QMouseEvent, QWheelEvent
-from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtGui import QColor, QMouseEvent, QWheelEvent
+from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.notes import Note
@@ -113,14 +113,14 @@ def test_lines_mark_the_samples_at_the_pointer_and_at_the_click(panel: GraphsPan
 
     pointed: list[int | None] = []
     panel.pointed.connect(pointed.append)
-    theme, reset = panel.view.theme, QSignalSpy(panel.reset)
+    theme = panel.view.theme
     user.click(panel, place(panel, START_S + 10.1))
     user.point(panel, place(panel, START_S + 20.1))
     assert (lines(), pointed[-1]) == ({10: theme.accent, 20: theme.text_tertiary}, (START_S + 20) * NS)
     QTest.keyClick(panel, Qt.Key.Key_Right)
     assert (list(lines().values()), pointed[-1]) == ([theme.accent], None)
     QTest.keyClick(panel, Qt.Key.Key_Home)
-    assert (lines(), reset.count()) == ({}, 1)
+    assert lines() == {}
 
 
 def test_arrows_step_from_sample_to_sample_within_the_range(panel: GraphsPanel) -> None:
@@ -128,27 +128,6 @@ def test_arrows_step_from_sample_to_sample_within_the_range(panel: GraphsPanel) 
     for key, second in (Qt.Key.Key_Left, 29), (Qt.Key.Key_Left, 28), *((Qt.Key.Key_Right, at) for at in (29, 30, 30)):
         QTest.keyClick(panel, key)
         assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(second, abs=0.001)
-
-
-def test_escape_shrinks_an_enlarged_graph_and_is_then_left_to_the_window(panel: GraphsPanel) -> None:
-    panel.range.select(START_S, START_S + 30)
-    panel.view.navigator.select_time((START_S + 20) * NS)
-    panel.labels.rpc_menu.setFocus()
-    panel.enlarge("latency")
-    assert panel.focusWidget() is panel
-
-    def is_escape_used() -> bool:
-        event = QKeyEvent(QEvent.Type.KeyPress, Qt.Key.Key_Escape, user.NO_MODIFIER)
-        QApplication.sendEvent(panel, event)
-        return event.isAccepted()
-
-    assert is_escape_used()
-    assert [value is None for value in (panel.shown.enlarged, panel.pinned_ns, panel.range.selected)] == [
-        True,
-        False,
-        False,
-    ]
-    assert not is_escape_used()
 
 
 def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, live: FakeCluster) -> None:

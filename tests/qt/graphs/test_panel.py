@@ -11,7 +11,6 @@ from unittest import mock
 import pytest
 from PySide6.QtCore import QPoint, QSettings
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication, QFileDialog, QMessageBox
 from pytestqt.qtbot import QtBot
 
@@ -135,7 +134,7 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
         assert cluster.fake.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
     assert legend(panel)[1][:2] == ["node-1", "leader"]
-    graph(panel).isolated = "node-1"
+    panel.view.navigator.isolate("latency", "node-1")
     panel.redraw()
     assert not list(graph(panel).gaps(())), "no data is missing while it leads"
 
@@ -184,9 +183,9 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
 ) -> None:
     show(view, recorded.monitor)
-    activated = QSignalSpy(panel.event_activated)
     user.click(panel, place(panel, recorded.now_s - 3, y=10))
-    assert recorded.monitor.log[activated.at(0)[0]].at_ns == drawn(panel).lanes.leads[-1].since_ns
+    assert view.viewpoint.row is not None
+    assert view.viewpoint.row.at_ns == drawn(panel).lanes.leads[-1].since_ns
     assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader node2")
     panel.close_files()
 
@@ -195,7 +194,7 @@ def test_open_follower_keeps_the_graphs_and_has_only_its_lines(panel: GraphsPane
     run(live, 20)
     show(panel.view, live.monitor)
     for node, lines in ("node2", {"node2"}), ("node1", {"node2", "node3"}), ("unknown", {"node2", "node3"}):
-        panel.view.open_node(node)
+        panel.view.navigator.open_node(node)
         assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]
         assert {name for _at_s, name, _value in samples(panel)} == lines
 
@@ -446,7 +445,7 @@ async def test_zoomed_graphs_have_their_extremes(panel: GraphsPanel, view: ViewC
     assert commits.reading.extreme == "lowest"
     assert {"log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
     assert not panel.grab().isNull()
-    panel.range.reset()
+    panel.view.navigator.select_range(None)
     drawn(panel)
     assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
 
@@ -548,13 +547,13 @@ def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: FakeCl
 def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
-    graph(panel).isolated = "node2"
+    panel.view.navigator.isolate("latency", "node2")
     for key in ("lag", "latency"):
         drawn(panel).shown.choose([key])
     assert len(graph(panel).lines) == 2
-    graph(panel).isolated = "node2"
+    panel.view.navigator.isolate("latency", "node2")
     panel.view.navigator.open_incident(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns))
-    assert graph(panel).isolated is None
+    assert len(graph(panel).lines) == 2
 
 
 async def test_gauge_has_each_value_once_at_the_time_of_its_message(

@@ -21,7 +21,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu, VisibleRange, range_after_key
+from helios_desktop.qt.graphs.time_range import LENGTHS_S, RangeDialog, RangeMenu, VisibleRange, range_after_key
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
@@ -89,18 +89,13 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
 ) -> None:
     run(live, 50)
     show(view, live.monitor)
-    selected = QSignalSpy(panel.range_selected)
     drag(panel, START_S + 10, START_S + 30)
     assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
     assert view.is_present
-    qtbot.waitUntil(lambda: selected.count() == 1)
-    assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     user.point(panel.labels.tables[0])
     assert reading(panel) == ("4 ms", "usually 4 ms")
     user.double_click(panel, QPoint(500, 80))
     assert panel.range.selected is None
-    qtbot.waitUntil(lambda: selected.count() == 2)
-    assert selected.at(1) == [None]
 
 
 def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
@@ -130,7 +125,8 @@ def test_range_button_shows_and_changes_the_range(
     button = ToolButton(opens=True)
     qtbot.addWidget(button)
     menu = RangeMenu(button, panel.range, lambda: None)
-    panel.range.changed.connect(lambda: menu.show_range(view.times, view.present_ns))
+    for changed in (panel.range.length_changed, view.navigator.moved):
+        changed.connect(lambda: menu.show_range(view.times, view.present_ns))
     show(view, live.monitor)
     assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
     menu.show_range(view.times, view.present_ns)
@@ -143,6 +139,7 @@ def test_range_button_shows_and_changes_the_range(
     user.press(menu, "Esc")
     assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
     assert GraphsPanel(view, settings, Tasks()).range.length_s == 3_600
+    live.wait(90)
     panel.range.select(START_S, START_S + 90)
     assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
     panel.range.select(START_S - 86_400, START_S - 86_310)
@@ -181,6 +178,7 @@ def berlin() -> Iterator[None]:
 @sets_time_zone
 @pytest.mark.usefixtures("berlin")
 def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(panel: GraphsPanel) -> None:
+    show(panel.view, FakeCluster(start_s=START_S - 29 * 86_400).monitor)
     summer_s = START_S - 30 * 86_400
     shown, known = (summer_s, summer_s + 60), (summer_s - 86_400, START_S)
     RangeDialog(panel, panel.range, shown, known, TimeStyle.LOCAL).accept()
@@ -271,6 +269,7 @@ def test_ticks_are_round_and_distinct_when_the_clocks_go_back(step_h: int, expec
 @sets_time_zone
 @pytest.mark.usefixtures("berlin")
 def test_range_in_the_repeated_hour_has_its_offset_and_needs_it(panel: GraphsPanel) -> None:
+    show(panel.view, FakeCluster(start_s=CLOCKS_BACK_S + 3_600).monitor)
     shown = CLOCKS_BACK_S + 900, CLOCKS_BACK_S + 1_800
     RangeDialog(panel, panel.range, shown, shown, TimeStyle.LOCAL).accept()
     assert panel.range.selected == shown
@@ -295,32 +294,52 @@ def test_axis_follows_a_change_of_the_machines_zone(panel: GraphsPanel, live: Fa
         assert "17:10" in times_on_axis(panel)
 
 
-def test_length_fits_the_data_until_the_user_chooses_one(settings: QSettings) -> None:
-    shown = VisibleRange(settings)
-    changes = QSignalSpy(shown.changed)
+@pytest.mark.parametrize("length_s", LENGTHS_S)
+@pytest.mark.parametrize("history_s", [0, 30, 170, 3_300])
+def test_axis_changes_its_scale_at_most_twice_in_ten_minutes(
+    view: ViewContext, settings: QSettings, length_s: int, history_s: int
+) -> None:
+    settings.setValue("range", length_s)
+    shown, lengths_s = VisibleRange(view, settings, lambda: START_S - history_s), set()
+    for now_s in range(START_S, START_S + 590):
+        shown.fit_to_data(now_s * NS)
+        start_s, end_s = shown.visible(now_s * NS, 900)
+        lengths_s.add(round(end_s - start_s))
+        assert round(end_s - start_s) >= min(now_s - START_S + history_s, length_s or now_s)
+    assert len(lengths_s) <= 3
 
-    def seen(first_s: int = 5_900) -> tuple[float, float, bool, bool]:
-        end_s = round(shown.recorded[1]) if shown.recorded else 6_000
-        return *shown.visible(end_s * NS, first_s, 120), shown.is_whole, shown.chosen_length_s is not None
 
-    assert [seen(first_s)[0] for first_s in (7_000, 5_900, 0)] == [5_940, 5_880, 5_400]
-    shown.follow(300)
-    assert seen() == (5_700, 6_000, False, True)
-    shown.select(10, 20)
-    assert seen() == (10, 20, False, False)
-    shown.reset()
-    shown.recorded = 1_000, 1_200
-    assert seen() == (1_000, 1_200, True, False)
-    shown.select(10, 10)
-    assert seen() == (9.5, 10.5, False, False)
-    shown.begin((1_000, 3_000))
-    assert seen() == (1_000, 3_000, True, False)
-    shown.follow(300)
-    assert seen() == (2_700, 3_000, False, True)
-    shown.recorded = None
-    shown.show_everything()
-    assert seen() == (5_896, 6_000, True, False), "with a margin of four pixels"
-    assert (changes.count(), VisibleRange(settings).length_s) == (7, 300)
+def test_axis_keeps_its_scale_while_the_pointer_is_over_the_graphs(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 50)
+    show(panel.view, live.monitor)
+    user.point(panel, place(panel, START_S + 20))
+    before = drawn(panel).drawn[0].area
+    run(live, 20, p99_ms=900)
+    panel.refresh()
+    assert (round(drawn(panel).scale.span_ns / NS), panel.drawn[0].area) == (60, before)
+    user.leave(panel)
+    run(live, 5)
+    panel.refresh()
+    assert round(drawn(panel).scale.span_ns / NS) == 300
+
+
+@pytest.mark.parametrize("notches", [-10_000_000, 10_000_000])
+def test_wheel_zooms_no_further_than_a_week_or_a_second(panel: GraphsPanel, live: FakeCluster, notches: int) -> None:
+    show(panel.view, live.monitor)
+    for _turn in range(3):
+        user.turn_wheel(stack(panel).viewport(), notches)
+    assert round(drawn(panel).scale.span_ns / NS) == (1 if notches > 0 else 604_800)
+    assert panel.scale.until_ns <= live.now_ns + NS
+
+
+def test_typed_range_ends_at_the_present_and_needs_data(panel: GraphsPanel, live: FakeCluster) -> None:
+    show(panel.view, live.monitor)
+    dialog = RangeDialog(panel, panel.range, (START_S + 60, START_S + 9_000), panel.known_s, TimeStyle.UTC)
+    dialog.accept()
+    assert "no data in this range" in dialog.problem.text()
+    dialog.start.setText("2023-11-14 22:13:00")
+    dialog.accept()
+    assert panel.range.selected == (START_S - 20, START_S + 1)
 
 
 def test_keys_move_by_a_tenth_and_zoom_around_the_middle() -> None:

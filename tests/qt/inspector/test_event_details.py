@@ -19,7 +19,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt import user
 from tests.qt.simulated import SimulatedFake
-from tests.support.fakes import FakeCluster, show, strict_tasks, view_of
+from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.recordings import events_of, go_on
 from tests.support.waiting import until
 
@@ -72,12 +72,12 @@ async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> No
     log = made.fake.monitor.log
     number = max(number for number in range(log.end) if isinstance(log[number].body, Incident))
     page.show()
-    page.show_event(number)
+    select_event(page._view, number)
     assert f"; {made.leader} took over" in page.title
 
 
 async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: FakeCluster) -> None:
-    page.show_event(numbers_of(recorded, "leader_lost")[0])
+    select_event(page._view, numbers_of(recorded, "leader_lost")[0])
     await until(lambda: "Loading…" not in text_of(page))
     assert page.title.startswith("node1 lost leadership")
     assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
@@ -85,7 +85,7 @@ async def test_event_is_explained_with_where_to_look(page: EventDetails, recorde
 
 async def test_related_event_is_one_click_away(page: EventDetails, recorded: FakeCluster) -> None:
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
-    page.show_event(lost)
+    select_event(page._view, lost)
     await until(lambda: "Loading…" not in text_of(page))
     assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)
     spy = QSignalSpy(page.event_activated)
@@ -96,13 +96,13 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Fak
 @pytest.mark.slow
 async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: FakeCluster) -> None:
     recorded.frame("node2", "peer_change", {"peer_id": "node5", "event_type": "added"})
-    page.show_event(recorded.monitor.log.end - 1)
+    select_event(page._view, recorded.monitor.log.end - 1)
     await until(lambda: "Loading…" not in text_of(page))
     assert "Related events" in text_of(page)
 
 
 async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDetails, recorded: FakeCluster) -> None:
-    page.show_event(numbers_of(recorded, "leader_change")[-1])
+    select_event(page._view, numbers_of(recorded, "leader_change")[-1])
     await until(lambda: "Loading…" not in text_of(page))
     assert '"term": 5' in text_of(page)
     user.click_link(page.text, "raw:json")
@@ -119,7 +119,7 @@ async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) ->
     tasks = strict_tasks()
     page = EventDetails(view, tasks, lambda number: replay.log[number])
     page.show()
-    page.show_event(lost)
+    select_event(page._view, lost)
     await until(lambda: "(end)" in text_of(page))
     await tasks.close()
     page.close()
@@ -132,12 +132,12 @@ async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None
     view = view_of(live)
     page = EventDetails(view, strict_tasks())
     page.show()
-    page.show_event(live.monitor.log.end - 1)
+    select_event(page._view, live.monitor.log.end - 1)
     assert "Related events" in text_of(page)
     assert "Loading…" not in text_of(page)
     view.set_appearance(LIGHT, TimeStyle.LOCAL)
     page.refresh()
-    page.show_event(None)
+    view.navigator.go_back()
     assert page.shown is None
     page.close()
     page.deleteLater()
@@ -155,7 +155,9 @@ def test_json_is_indented_with_its_digits_and_long_text_is_cut() -> None:
 
 async def test_incident_has_advice_only_while_it_is_open(page: EventDetails, recorded: FakeCluster) -> None:
     log = recorded.monitor.log
-    page.show_event(max(number for number in range(log.first, log.end) if isinstance(log[number].body, Incident)))
+    select_event(
+        page._view, max(number for number in range(log.first, log.end) if isinstance(log[number].body, Incident))
+    )
     assert "What to do" in text_of(page)
     recorded.phase("node1", Phase.LIVE)
     go_on(recorded, 90, leader="node2", term=5)
@@ -169,7 +171,7 @@ async def test_related_events_of_a_new_event_keep_arriving(
     for error in ("disk slow", "disk full"):
         recorded.frame("node2", "error", {"error": error})
     await recorded.monitor.flush_recording()
-    page.show_event(numbers_of(recorded, "error")[-1])
+    select_event(page._view, numbers_of(recorded, "error")[-1])
     await tasks.wait()
     recorded.wait(2)
     recorded.frame("node3", "error", {"error": "out of memory"})
@@ -178,5 +180,5 @@ async def test_related_events_of_a_new_event_keep_arriving(
 
 
 async def test_related_events_are_listed_before_the_journal_is_read(page: EventDetails, recorded: FakeCluster) -> None:
-    page.show_event(numbers_of(recorded, "leader_lost")[0])
+    select_event(page._view, numbers_of(recorded, "leader_lost")[0])
     assert "node2 became leader, term 5" in text_of(page)

@@ -28,7 +28,7 @@ def page_of(qtbot: QtBot, fake: FakeCluster, node: str) -> NodeDetails:
     qtbot.addWidget(page)
     page.resize(440, 900)
     page.show()
-    view.open_node(node)
+    view.navigator.open_node(node)
     return page
 
 
@@ -166,7 +166,7 @@ def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: 
     page = NodeDetails(view, strict_tasks())
     qtbot.addWidget(page)
     page.show()
-    view.open_node("node-1")
+    view.navigator.open_node("node-1")
     assert page.test.isVisible()
     view.show_periods(())
     view.navigator.pause()

@@ -21,7 +21,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from tests.qt import user
-from tests.support.fakes import NS, START_S, FakeCluster, show, strict_tasks, view_of
+from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.recordings import NODES, go_on, written
 from tests.support.waiting import until
 
@@ -189,8 +189,8 @@ async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDr
 
 async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: PanelDriver) -> None:
     await driver.errors([0])
-    driver.click_top()
-    driver.panel.follow_present()
+    select_event(driver.view, driver.events[0])
+    await driver.tasks.wait()
     await driver.errors([1])
     assert (await driver.listed(), driver.selected) == ([1, 0], [driver.events[0]])
     driver.header.chips.choose(RowKind.ERRORS, RowKind.PERIODIC)
@@ -202,23 +202,19 @@ async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: P
 
 
 async def test_new_query_shows_the_pinned_time_or_the_selected_row_or_the_top(driver: PanelDriver) -> None:
-    panel = driver.panel
     await driver.errors(range(60))
     for number in (20, 40):
-        panel.select(driver.events[number])
+        select_event(driver.view, driver.events[number])
         assert driver.selected == []
         assert await driver.is_centred(number)
-    for ignored in (driver.events[40], 10**6):
-        panel.select(ignored)
-        assert driver.selected == [driver.events[40]]
     driver.header.choose(EventFilter(text="fault"))
     assert await driver.is_centred(40)
     assert driver.selected == [driver.events[40]]
-    driver.rows.clearSelection()
+    driver.view.navigator.open_page(None)
     driver.view.set_appearance(DARK, TimeStyle.RELATIVE)
     await driver.tasks.wait()
     assert driver.rows.verticalScrollBar().value() == 0
-    panel.pinned_ns = lambda: time_of(30)
+    driver.view.navigator.select_time(time_of(30))
     driver.header.clear()
     assert await driver.is_centred(30)
 
@@ -227,7 +223,8 @@ async def test_typed_range_comes_before_the_selected_one_and_that_before_the_fol
     driver.length_s = 2
     await driver.errors(range(6))
     assert await driver.listed() == [5, 4, 3]
-    driver.panel.show_range((time_of(1), time_of(3)))
+    driver.view.navigator.select_range((time_of(1) / NS, time_of(3) / NS))
+    await until(lambda: len(driver.panel.page.rows) == 2)
     assert await driver.listed() == [2, 1]
     for chosen, numbers in (
         (EventFilter(since_ns=time_of(4)), [5, 4]),
@@ -277,8 +274,8 @@ async def test_file_follows_the_chosen_length(recorded: FakeCluster, driver: Pan
     driver.panel.refresh()
     assert not driver.panel.is_loading
     driver.length_s = 3
-    await driver.refresh()
-    driver.panel.select(driver.events[201])
+    driver.panel.show_query()
+    select_event(driver.view, driver.events[201])
     assert (await driver.listed(), driver.selected) == (down(204, 201), [driver.events[201]])
 
 
@@ -320,7 +317,6 @@ async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver
     navigator.go_live()
     await driver.tasks.wait()
     assert driver.selected == []
-    panel.row_opened.connect(lambda row: navigator.open_incident(row.incident))
     driver.click_top()
     assert (len(driver.selected), panel.is_loading, bool(navigator.incident)) == (1, False, True)
     navigator.go_live()
@@ -350,7 +346,7 @@ async def test_previous_incident_is_not_that_of_the_selected_row(driver: PanelDr
 
 async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: PanelDriver) -> None:
     view, header = driver.view, driver.header
-    view.open_node("node1")
+    view.navigator.open_node("node1")
     user.fill(header.search, "node:node1 x")
     user.press(header, "Return")
     assert driver.rows.hasFocus()

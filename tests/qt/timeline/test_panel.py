@@ -195,7 +195,7 @@ async def test_quick_step_over_an_incident_does_not_limit_the_rows_to_its_range(
     charts, navigator = past.window.panels.charts, past.window.view.navigator
     navigator.open_incident(past.panel.incidents()[0], past.fake.now_ns - 1)
     assert charts.range.selected is not None
-    past.window.panels.side.close_page()
+    past.window.view.navigator.open_page(None)
     await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in charts.findChildren(QTimer)))
     assert past.panel.query.filter.until_ns is None
 

@@ -38,7 +38,7 @@ from tests.tools.gallery.states import EC2
 @pytest.fixture
 def header(qtbot: QtBot, view: ViewContext) -> Header:
     """Give a header that is shown."""
-    made = Header(view, bool, bool)
+    made = Header(view)
     view.source_changed.connect(made.refresh)  # as the window does
     qtbot.addWidget(made)
     made.resize(1280, made.height())

@@ -140,7 +140,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     window.pacer.refresh()
     assert view.is_present
     assert "was partitioned" in panels.why.text.plain_text
-    panels.side.close_page()
+    window.view.navigator.open_page(None)
     assert view.description is None
 
     window.view.navigator.open_incident(incident)
@@ -320,7 +320,7 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     await click_event(window, lost)
     click(card)
     window.view.navigator.open_incident(incident, incident.worst_ns)
-    assert (window.panels.why.isVisible(), card.isChecked(), window.panels.selected) == (True, False, None)
+    assert (window.panels.why.isVisible(), card.isChecked(), window.view.viewpoint.row) == (True, False, None)
 
 
 async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, live: FakeCluster) -> None:

@@ -9,7 +9,7 @@ from tests.support.fakes import FakeCluster, show
 async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: FakeCluster) -> None:
     panels, other = watching.panels, FakeCluster("http://127.0.0.1:9090", name="Other")
     other.go_live()
-    watching.view.open_node("node2")
+    watching.view.navigator.open_node("node2")
     panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))
     panels.charts.range.select(live.now_s - 10, live.now_s)
     show(watching.view, live.monitor)

@@ -48,7 +48,7 @@ async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindo
     watching.pacer.refresh()
     graphs_px, lists_px = panels.splitter.sizes()
     drag(panels.splitter, QPoint(0, -100))
-    panels.side.open("inspector")
+    watching.view.navigator.open_page("inspector")
     assert panels.splitter.sizes()[1] > lists_px + 90
     await until(lambda: panels.charts.height() < graphs_px - 90)
     choose_action(watching.commands["window.reset"])
@@ -57,13 +57,13 @@ async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindo
 
 async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWindow) -> None:
     side = watching.panels.side
-    side.open("inspector")
+    watching.view.navigator.open_page("inspector")
     await until(side.splitter.handle(1).isVisible)
     before = side.width()
     drag(side.splitter, QPoint(50, 0))
     chosen = side.width()
-    side.open("demo")
-    side.open("inspector")
+    watching.view.navigator.open_page("demo")
+    watching.view.navigator.open_page("inspector")
     assert side.width() == chosen < before - 40
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_frames import captured_frames
 from tests.support.examples import IS_FUZZING
-from tests.support.fakes import FakeCluster, show
+from tests.support.fakes import FakeCluster, select_event, show
 
 pytestmark = pytest.mark.qt_log_ignore(".*", extend=True)
 
@@ -61,5 +61,5 @@ async def test_hostile_messages_do_not_break_any_panel(
         if step % 3 == 0:
             graphs.selection.show(list(graphs.selection.titles))
             window.pacer.refresh()
-            window.panels.inspector.show_event(fake.monitor.log.end - 1)
+            select_event(window.view, fake.monitor.log.end - 1)
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window

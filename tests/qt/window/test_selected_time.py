@@ -8,13 +8,14 @@ from typing import Any
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QGraphicsOpacityEffect
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.state_at import members_at
 from helios_desktop.qt import navigator
-from helios_desktop.qt.navigator import LOADING, NOT_RECORDED, UNREADABLE
+from helios_desktop.qt.navigator import NOT_RECORDED, UNREADABLE
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
@@ -66,21 +67,24 @@ async def lose_leader(window: MainWindow, fake: FakeCluster) -> None:
 
 
 @pytest.mark.usefixtures("minute")
-async def test_every_part_shows_the_selected_time_and_no_old_value_while_it_loads(window: MainWindow) -> None:
+async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_it_loads(window: MainWindow) -> None:
     panels, height = window.panels, window.panels.nodes.height()
     click_time(window, START_S + 20)
-    assert seen(window) == (LOADING, LOADING, "")
+    assert seen(window) == ("Healthy", "Leader", "760")
+    dimming = [part.findChildren(QGraphicsOpacityEffect)[0] for part in (panels.header.heading, panels.nodes)]
+    assert [effect.isEnabled() for effect in dimming] == [True, True]
     assert legend(panels.charts)[0][1] == "at 22:13:40"
     assert panels.nodes.height() == height
     await arrived(window)
     assert seen(window) == ("The cluster was healthy", "Leader", "720")
+    assert [effect.isEnabled() for effect in dimming] == [False, False]
     assert "5 ms" in [row[1] for row in legend(panels.charts)]
     (metric,) = (item for row, item in panels.graph_list.rows.items() if "sessions" in row.key)
     assert "20" in map(metric.text, range(metric.columnCount()))
     click(panels.nodes.cards["node1"])
     assert "720" in panels.node.text.plain_text
     click_time(window, START_S + 40)
-    assert (seen(window), panels.node.text.plain_text.strip()) == ((LOADING, LOADING, ""), LOADING)
+    assert (seen(window)[2], "720" in panels.node.text.plain_text) == ("720", True)
     await arrived(window)
     assert "740" in panels.node.text.plain_text
     press(window, "Esc")
@@ -169,7 +173,7 @@ async def test_pause_names_a_fault_that_began_while_the_timeline_was_hidden(
     window: MainWindow, minute: FakeCluster
 ) -> None:
     window.resize(640, 600)
-    window.view.open_node("node2")
+    window.view.navigator.open_node("node2")
     await until(lambda: not window.panels.timeline.isVisible())
     await lose_leader(window, minute)
     press(window, "Ctrl+P")
@@ -320,7 +324,7 @@ async def test_event_of_an_earlier_run_is_explained_from_the_journal(window: Mai
     assert first < recorded.monitor.log.first
     show(window.view, recorded.monitor)
     await loaded(window)
-    window.panels.side.open("inspector")
+    window.view.navigator.open_page("inspector")
     window.panels.seek(first)
     assert window.view.navigator.selected_ns == START_S * NS
     assert "Related events" in window.panels.inspector.text.plain_text

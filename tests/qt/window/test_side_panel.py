@@ -30,8 +30,8 @@ async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: 
     assert (side.is_open("node"), side.title.text()) == (True, "node2")
     click(side.close_)
     assert (side.isHidden(), window.view.node) == (True, None)
-    window.view.open_node("node1")
-    window.view.open_node(None)
+    window.view.navigator.open_node("node1")
+    window.view.navigator.open_node(None)
     assert side.isHidden()
 
 
@@ -53,7 +53,7 @@ async def test_next_incident_has_the_focus_so_that_the_arrows_continue(window: M
 async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainWindow) -> None:
     side, incidents = window.panels.side, window.panels.timeline.rows
     window.activateWindow()
-    side.open("inspector")
+    window.view.navigator.open_page("inspector")
     side.close_.setFocus()
     await until(side.close_.hasFocus)
     QTest.keyClick(side.close_, Qt.Key.Key_Escape)
@@ -109,12 +109,12 @@ async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: Ma
     panels = window.panels
     window.resize(640, 480)
     for page in ("inspector", "demo"):
-        panels.side.open(page)
+        window.view.navigator.open_page(page)
         await until(lambda: panels.side.width() == panels.width())
         assert not panels.timeline.isVisible()
-    panels.side.close_page()
+    window.view.navigator.open_page(None)
     assert panels.timeline.isVisible()
-    panels.side.open("inspector")
+    window.view.navigator.open_page("inspector")
     window.resize(1024, 600)
     await until(lambda: panels.side.geometry().right() == panels.width() - 1)
     assert panels.timeline.isVisible()

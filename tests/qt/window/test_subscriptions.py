@@ -26,7 +26,7 @@ from tests.support.fakes import FakeCluster, show, view_of
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
-    header = Header(view, bool, bool)
+    header = Header(view)
     qtbot.addWidget(header)
     header.resize(1280, 124)
     header.show()

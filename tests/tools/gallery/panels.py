@@ -36,6 +36,7 @@ from helios_desktop.qt.settings.settings_dialog import SettingsDialog
 from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.viewpoint import SidePage
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.banner import Banner
@@ -88,11 +89,11 @@ def _of(part: Callable[[Stage], QWidget]) -> Find:
     return find
 
 
-def _side(key: str) -> Find:
+def _side(key: SidePage) -> Find:
     """A page of the side panel."""
 
     async def find(stage: Stage) -> QWidget:
-        stage.window.panels.side.open(key)
+        stage.window.view.navigator.open_page(key)
         return stage.window.panels.side
 
     return find
@@ -189,7 +190,7 @@ async def _reading(stage: Stage) -> QWidget:
 
 
 async def _node(stage: Stage) -> QWidget:
-    stage.window.view.open_node(next(iter(stage.window.view.state.nodes)))
+    stage.window.view.navigator.open_node(next(iter(stage.window.view.state.nodes)))
     return stage.window.panels.side
 
 

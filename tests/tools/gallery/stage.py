@@ -19,7 +19,7 @@ from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from tests.qt.window.steps import arrived
-from tests.support.fakes import NS, FakeDemo, FakeHost
+from tests.support.fakes import NS, FakeDemo, FakeHost, select_event
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
 from tests.support.window import main_window
@@ -55,11 +55,11 @@ class Stage:
 
     async def put_away(self, shown: QWidget) -> None:
         """Close what was opened, and bring the window back to what it was."""
-        self.window.view.open_node(None)
+        self.window.view.navigator.open_node(None)
         if self.window.view.navigator.incident is not None:
             self.window.view.navigator.go_live()
         if isinstance(shown, SidePanel):
-            shown.hide()
+            self.window.view.navigator.open_page(None)
         elif isinstance(shown, AllClusters) and self.cluster is not None:
             self.window.view.navigator.go_back()
         elif shown.window() is not self.window or isinstance(shown, Palette):
@@ -148,7 +148,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     await written(fake)
     window.view.navigator.show(stage.host.opened[0])
     if state.selects:
-        window.panels.charts.event_activated.emit(numbers[state.selects])
+        select_event(window.view, numbers[state.selects])
     match state.then:
         case "hold":
             window.view.navigator.pause()
@@ -157,7 +157,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
             window.view.navigator.select_time(fake.now_ns - 17 * NS)
             await arrived(window)
         case "faults":
-            window.panels.side.open("demo")
+            window.view.navigator.open_page("demo")
         case _:
             pass
     window.pacer.refresh()

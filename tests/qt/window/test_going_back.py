@@ -1,0 +1,110 @@
+"""Esc returns from everything that the user has opened, and no mistake in painting ends the program."""
+
+from unittest import mock
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.timeline.row import Query
+from helios_desktop.qt.viewpoint import MIN_RANGE_S, Viewpoint, bounded
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.qt.graphs.driver import drawn, place
+from tests.qt.window.steps import arrived, click_time, loaded
+from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.waiting import until
+
+
+@pytest.fixture
+async def window(window: MainWindow, recorded: FakeCluster) -> MainWindow:
+    """Show a cluster that lost its leader twenty seconds ago."""
+    window.resize(1280, 800)
+    recorded.frame("node2", "snapshot", {"index": 2_000})
+    recorded.wait(2)
+    show(window.view, recorded.monitor)
+    await loaded(window)
+    drawn(window.panels.charts)
+    return window
+
+
+def click_row(window: MainWindow, text: str) -> None:
+    timeline = window.panels.timeline
+    number = next(number for number, line in enumerate(timeline.model.lines) if text in line.row.text)
+    user.click_row(timeline.rows, timeline.model.index(number))
+
+
+async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, recorded: FakeCluster) -> None:
+    panels, header = window.panels, window.panels.timeline.header
+    user.press(window, "Ctrl+F")
+    user.fill(header.search, "-type:error\r")
+    panels.charts.range.select(START_S, recorded.now_s)
+    panels.charts.enlarge("latency")
+    user.click(panels.nodes.cards["node2"])
+    await loaded(window)
+    assert (panels.timeline.query.filter.nodes, header.nodes.text()) == (frozenset({"node2"}), "node2")
+    click_row(window, "snapshot")
+    user.press(window, "Esc")
+    assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
+    assert (header.search.text(), panels.timeline.query) == ("-type:error", Query(filter=header.filter))
+    assert (len(drawn(panels.charts).drawn), panels.side.isVisible(), panels.timeline.rows.current) == (2, False, None)
+
+
+async def test_double_click_ends_the_range_of_the_timeline_beside_an_incident(
+    window: MainWindow, recorded: FakeCluster
+) -> None:
+    charts, (incident,) = window.panels.charts, recorded.monitor.state.open_incidents
+    charts.range.select(START_S, recorded.now_s)
+    before = window.panels.timeline.query
+    window.view.navigator.open_incident(incident, incident.worst_ns)
+    assert window.panels.timeline.query == before != Query()
+    user.double_click(charts, place(charts, incident.worst_ns / NS, 120))
+    assert (window.panels.timeline.query, window.view.is_present) == (Query(), True)
+
+
+async def test_click_inside_a_fault_selects_its_row_and_not_the_nearest(
+    window: MainWindow, recorded: FakeCluster
+) -> None:
+    rows = window.panels.timeline.rows
+    click_time(window, recorded.now_s - 3)
+    await until(lambda: rows.current)
+    assert [(row.type, row.nodes) for row in rows.selected_rows()] == [("fault", ("node1",))]
+    rows.point(recorded.now_ns - 3 * NS)
+    assert rows.delegate.pointed == rows.selected_rows()[0].key
+    click_time(window, START_S + 5)
+    await arrived(window)
+    assert rows.current is None
+
+
+async def test_incident_that_was_still_loading_does_not_open_after_going_live(window: MainWindow) -> None:
+    window.view.navigator.open_worst_incident()
+    user.press(window, "Ctrl+L")
+    await window.view.navigator._tasks.wait()
+    assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
+
+
+@pytest.mark.parametrize(
+    "function",
+    [
+        "graphs.lanes.Lanes.paint_faults",
+        "graphs.time_flags.TimeFlag.paint",
+        "graphs.date_axis.time_ticks",
+        "timeline.row_delegate.RowDelegate._draw",
+    ],
+)
+async def test_window_survives_an_error_while_painting(window: MainWindow, qtbot: QtBot, function: str) -> None:
+    with qtbot.captureExceptions() as errors, mock.patch(f"helios_desktop.qt.{function}", side_effect=KeyError):
+        window.panels.charts.redraw()
+        window.update()
+        await until(lambda: errors)
+    assert not any(widget.paintingActive() for widget in QApplication.allWidgets())
+    assert not window.grab().isNull()
+
+
+@given(st.floats(-1e12, 1e12), st.floats(0, 1e12), st.integers(1, 10**7))
+def test_any_range_is_moved_into_the_limits(start_s: float, length_s: float, room_s: int) -> None:
+    first_s, last_s = bounded((start_s, start_s + length_s), (START_S, START_S + room_s))
+    assert START_S <= first_s < last_s <= START_S + room_s + 0.001
+    assert last_s - first_s == pytest.approx(max(MIN_RANGE_S, min(length_s, room_s)), abs=0.01)

@@ -1,0 +1,110 @@
+"""After any order of clicks, Esc or *Go live* leaves the window like one that nobody has touched.
+
+`HELIOS_FUZZ=1` tries 5 000 actions with new seeds. A failure prints its seed and its steps.
+"""
+
+import asyncio
+import os
+import random
+from pathlib import Path
+from typing import Final
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication, QLineEdit
+
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.simulation.engine.faults import Start, Stop
+from tests.qt import user
+from tests.qt.graphs.driver import drawn
+from tests.qt.simulated import SimulatedFake
+from tests.qt.window.random_user import RandomUser
+from tests.qt.window.steps import loaded
+from tests.support.fakes import NS, FakeHost
+from tests.support.recordings import open_recorder, written
+from tests.support.waiting import until
+from tests.support.window import main_window
+
+pytestmark = [pytest.mark.slow, pytest.mark.fuzz]
+
+IS_FUZZING: Final = bool(os.environ.get("HELIOS_FUZZ"))
+ROUNDS: Final = 10
+ACTIONS_PER_ROUND: Final = 25
+
+
+async def appearance(window: MainWindow) -> dict[str, object]:
+    """Return what the window shows, once it has loaded it."""
+    panels, charts, timeline = window.panels, window.panels.charts, window.panels.timeline
+    await loaded(window)
+    await until(lambda: charts._loader.first_ns)
+    charts.redraw()  # a calm cluster is drawn only every few seconds
+    await until(lambda: not drawn(charts).is_loading)
+    dialog = timeline.open_export()
+    assert dialog is not None
+    await until(lambda: dialog.preview.toPlainText() and dialog.counts[0].text())
+    export = dialog.preview.toPlainText(), dialog.counts[0].text()
+    dialog.reject()
+    return {
+        "headline": (panels.header.headline, panels.header.pause.text()),
+        "cards": [(widget.card, widget.isChecked()) for widget in panels.nodes.cards.values()],
+        "range": (panels.header.range.text(), round(charts.scale.span_ns / NS)),
+        "shows the present": charts.scale.until_ns >= window.view.end_ns - NS,
+        "lines": {graph.definition.key: [shown.line.name for shown in graph.lines] for graph in charts.graphs},
+        "rows": [line.row.text for line in timeline.model.lines[:30]],
+        "list": (timeline.rows.selected_rows(), timeline.rows.verticalScrollBar().value()),
+        "side panel": panels.side.isVisible(),
+        "export": export,
+    }
+
+
+def copy_choices(touched: MainWindow, fresh: MainWindow) -> None:
+    """Repeat what the user chose to keep. The graphs are in the settings, which both windows share."""
+    fresh.resize(touched.size())
+    if length_s := touched.panels.charts.range.chosen_length_s:
+        fresh.panels.charts.range.follow(length_s)
+    fresh.panels.timeline.header.choose(touched.panels.timeline.header.filter)
+    fresh.panels.timeline.header.chips.choose(*touched.panels.timeline.header.chips.kinds)
+
+
+async def stop_or_start_a_node(cluster: SimulatedFake, dice: random.Random) -> str:
+    stopped = [node for node in cluster.cluster.members() if not cluster.cluster.is_running(node)]
+    node = dice.choice([*cluster.cluster.members(), *stopped * 3])
+    await cluster.fault(Start(node) if node in stopped else Stop(node))
+    await cluster.run(dice.choice((2, 12, 40)))
+    return f"{node} {'returns' if node in stopped else 'dies'}"
+
+
+@pytest.mark.parametrize("run", range(20 if IS_FUZZING else 2))
+async def test_going_live_undoes_any_order_of_clicks(
+    qapp: QApplication, window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, run: int
+) -> None:
+    seed = random.SystemRandom().randrange(2**32) if IS_FUZZING else run
+    dice, person = random.Random(seed), RandomUser(window, seed)
+    cluster = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
+    await cluster.run(15)
+    window.view.navigator.show(opened := host.open(cluster.fake))
+    try:
+        for _round in range(ROUNDS):
+            window.resize(1280, 800)
+            for number in range(ACTIONS_PER_ROUND):
+                if number % 15 == 0:
+                    person.steps.append(await stop_or_start_a_node(cluster, dice))
+                if dice.random() < 0.5:  # the other actions meet a window that is still loading
+                    await loaded(window)
+                await person.act()
+            takes_escape = window.view.is_covered or isinstance(window.focusWidget(), QLineEdit)
+            await person.press("Ctrl+L" if takes_escape else dice.choice(("Esc", "Ctrl+L")))
+            user.point(window.panels.header.cluster)
+            await asyncio.sleep(0)
+            await cluster.run(6)
+            await written(cluster.fake)
+            async with main_window(host, qapp, settings) as fresh:
+                shown = await appearance(window)
+                fresh.view.navigator.show(opened)
+                copy_choices(window, fresh)
+                fresh.show()
+                assert shown == await appearance(fresh)
+            window.panels.timeline.header.clear()
+    finally:
+        print(f"seed {seed}", *person.steps, sep="\n")  # pytest shows it after a failure
+        await cluster.fake.monitor.close_recording()
