@@ -217,9 +217,10 @@ class ViewContext(QObject):
         """The state at the shown time. While it is `missing`, this has the members, but nothing about them."""
         if (selected := self.navigator.selected) is None:
             return self.latest
-        return (
-            _without_reports(self.latest, selected.at_ns) if selected.state is None or self.missing else selected.state
-        )
+        # Before the first status, the cards would otherwise vanish, and move all below them.
+        if selected.state is None or self.missing or not selected.state.nodes:
+            return _without_reports(self.latest, selected.at_ns)
+        return selected.state
 
     @property
     def past(self) -> Hindsight | None:

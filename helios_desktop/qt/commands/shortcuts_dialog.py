@@ -54,7 +54,7 @@ def _shortcuts_of(menu: str, commands: Commands) -> list[tuple[str, str]]:
 def _group(heading: str, shortcuts: Iterable[tuple[str, str]]) -> QGridLayout:
     """Return a heading, and below it one row per title with all its keys."""
     rows = QGridLayout()
-    rows.setSpacing(GAP)
+    rows.setSpacing(GAP // 2)
     rows.addWidget(make_label(heading, kind="heading"), 0, 0)
     for row, (title, keys) in enumerate(shortcuts, 1):
         shown = " or ".join(map(shown_keys, keys.split("; ")))

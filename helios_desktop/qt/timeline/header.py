@@ -104,8 +104,8 @@ class TimelineHeader(QWidget):
 
     @property
     def applied_filter(self) -> EventFilter:
-        """`filter`, limited to the opened node unless it names nodes itself."""
-        if self._view.node is None or self.filter.nodes is not None:
+        """`filter`, with the opened node in place of its own nodes."""
+        if self._view.node is None:
             return self.filter
         return replace(self.filter, nodes=frozenset({self._view.node}))
 

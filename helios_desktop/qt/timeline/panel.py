@@ -274,10 +274,12 @@ class TimelinePanel(QWidget):
         now = self._view.viewpoint
         is_other_time, is_paused = now.at_ns != before.at_ns, now.at_ns == now.paused_ns
         is_other_row = now.row not in (before.row, None) or now.incident not in (before.incident, None)
-        if is_other_time and now.at_ns is None and not is_other_row:
-            self.follow_present()
-        elif (is_other_row or (is_other_time and not is_paused)) and (at_ns := _time_of_selection(now)):
+        if is_other_row and (at_ns := _time_of_selection(now)):
             self.scroll_to(at_ns, self._is_selected)
+        elif is_other_time and now.at_ns is None:
+            self.follow_present()
+        elif is_other_time and (clicked_ns := now.at_ns) and not is_paused:
+            self.scroll_to(clicked_ns, lambda row: self._is_selected(row) and row.covers(clicked_ns))
 
     def _load(self, make: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
         query, zone, shown = self.query, clock_style(self._view.times), self.page if self._has_page else Page()

@@ -3,6 +3,7 @@
 import asyncio
 import random
 from collections.abc import Callable
+from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import QPoint, QPointF, Qt
@@ -25,12 +26,19 @@ _REPEATS: Final = (1, 1, 1, 2, 5, 130)
 class RandomUser:
     """Acts on the main window and its menus. Dialogs are only opened and closed, so that no file is written.
 
-    steps: what was done, in words
+    Each step is appended to the file `steps` before it is taken, so that it is known even after a crash.
     """
 
-    def __init__(self, window: MainWindow, seed: int) -> None:
+    def __init__(self, window: MainWindow, seed: int, steps: Path) -> None:
         self._window, self._random = window, random.Random(seed)
-        self.steps: list[str] = []
+        self._steps = steps
+        self.note(f"seed {seed}")
+
+    def note(self, step: str) -> None:
+        """Write a step down. pytest prints all steps after a failure."""
+        print(step)
+        with self._steps.open("a", encoding="utf-8") as file:
+            print(step, file=file)
 
     async def act(self) -> None:
         """Do one thing, without waiting for its result, and then leave any menu or dialog."""
@@ -52,7 +60,7 @@ class RandomUser:
 
     async def press(self, keys: str, widget: QWidget | None = None, times: int = 1) -> None:
         """Press keys such as `Ctrl+L`, by default in the main window."""
-        self.steps.append(f"press {keys} × {times} in {_name(QApplication.focusWidget())}")
+        self.note(f"press {keys} × {times} in {_name(QApplication.focusWidget())}")
         await self._repeat(times, lambda: user.press(widget or self._window, keys))
 
     async def _repeat(self, times: int, send: Callable[[], None]) -> None:
@@ -67,10 +75,10 @@ class RandomUser:
     def _point_at(self, verb: str, *candidates: QWidget) -> QPoint:
         """Move the pointer into one of these widgets that is visible, and return its place in the window."""
         visible = [widget for widget in candidates if not widget.visibleRegion().isEmpty()]
-        widget = self._random.choice(visible or [self._window.panels.header.time.parentWidget() or self._window])
+        widget = self._random.choice(visible or [self._window])
         area = widget.visibleRegion().boundingRect()
         at = area.topLeft() + QPoint(self._random.randrange(area.width()), self._random.randrange(area.height()))
-        self.steps.append(f"{verb} {_name(widget)} at {at.x()}, {at.y()}")
+        self.note(f"{verb} {_name(widget)} at {at.x()}, {at.y()}")
         place = widget.mapTo(self._window, at)
         QTest.mouseMove(self._window.windowHandle(), place)
         return place
@@ -129,19 +137,19 @@ class RandomUser:
         menu = QApplication.activePopupWidget()
         if isinstance(menu, QMenu) and (entries := [entry for entry in menu.actions() if entry.text()]):
             entry = self._random.choice([entries[0], *entries])
-            self.steps.append(f"choose {entry.text()}")
+            self.note(f"choose {entry.text()}")
             menu.setActiveAction(entry)
             await self.press("Return", menu)
 
     async def _type_filter(self) -> None:
         await self.press("Ctrl+F")
         if (field := self._window.panels.timeline.header.search).hasFocus():
-            self.steps.append(f"type {(text := self._random.choice(_FILTERS))!r}")
+            self.note(f"type {(text := self._random.choice(_FILTERS))!r}")
             QTest.keyClick(field, Qt.Key.Key_Delete)
             QTest.keyClicks(field, f"{text}\r")
 
     async def _resize(self) -> None:
-        self.steps.append(f"resize to {(size := self._random.choice(_SIZES))}")
+        self.note(f"resize to {(size := self._random.choice(_SIZES))}")
         self._window.resize(*size)
 
 

@@ -8,7 +8,9 @@ from hypothesis import strategies as st
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.timeline.row import Query
+from helios_desktop.qt.navigator import SelectedTime
 from helios_desktop.qt.viewpoint import MIN_RANGE_S, Viewpoint, bounded
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
@@ -83,6 +85,20 @@ async def test_incident_that_was_still_loading_does_not_open_after_going_live(wi
     user.press(window, "Ctrl+L")
     await window.view.navigator._tasks.wait()
     assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
+
+
+async def test_cards_stay_at_the_start_of_the_recording(window: MainWindow) -> None:
+    window.view.navigator.selected = SelectedTime(START_S * NS, ClusterState())
+    window.panels.nodes.refresh()
+    assert list(window.panels.nodes.cards) == ["node1", "node2", "node3"]
+
+
+async def test_opened_row_leaves_the_range_of_the_timeline_alone(window: MainWindow, recorded: FakeCluster) -> None:
+    row = next(row for row in window.panels.timeline.page.rows if row.fault)
+    assert row.incident is not None
+    window.panels.charts.range.select(recorded.now_s - 3, recorded.now_s)
+    window.view.navigator.open_incident(row.incident, row.at_ns, row)
+    assert window.view.viewpoint.range_s == (recorded.now_s - 3, recorded.now_s)
 
 
 @pytest.mark.parametrize(

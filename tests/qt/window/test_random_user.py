@@ -4,7 +4,6 @@
 """
 
 import asyncio
-import os
 import random
 from pathlib import Path
 from typing import Final
@@ -20,6 +19,7 @@ from tests.qt.graphs.driver import drawn
 from tests.qt.simulated import SimulatedFake
 from tests.qt.window.random_user import RandomUser
 from tests.qt.window.steps import loaded
+from tests.support.examples import IS_FUZZING
 from tests.support.fakes import NS, FakeHost
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
@@ -27,7 +27,6 @@ from tests.support.window import main_window
 
 pytestmark = [pytest.mark.slow, pytest.mark.fuzz]
 
-IS_FUZZING: Final = bool(os.environ.get("HELIOS_FUZZ"))
 ROUNDS: Final = 10
 ACTIONS_PER_ROUND: Final = 25
 
@@ -79,7 +78,7 @@ async def test_going_live_undoes_any_order_of_clicks(
     qapp: QApplication, window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, run: int
 ) -> None:
     seed = random.SystemRandom().randrange(2**32) if IS_FUZZING else run
-    dice, person = random.Random(seed), RandomUser(window, seed)
+    dice, person = random.Random(seed), RandomUser(window, seed, tmp_path / "steps.txt")
     cluster = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
     await cluster.run(15)
     window.view.navigator.show(opened := host.open(cluster.fake))
@@ -88,7 +87,7 @@ async def test_going_live_undoes_any_order_of_clicks(
             window.resize(1280, 800)
             for number in range(ACTIONS_PER_ROUND):
                 if number % 15 == 0:
-                    person.steps.append(await stop_or_start_a_node(cluster, dice))
+                    person.note(await stop_or_start_a_node(cluster, dice))
                 if dice.random() < 0.5:  # the other actions meet a window that is still loading
                     await loaded(window)
                 await person.act()
@@ -106,5 +105,4 @@ async def test_going_live_undoes_any_order_of_clicks(
                 assert shown == await appearance(fresh)
             window.panels.timeline.header.clear()
     finally:
-        print(f"seed {seed}", *person.steps, sep="\n")  # pytest shows it after a failure
         await cluster.fake.monitor.close_recording()
