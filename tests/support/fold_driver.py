@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.sampling import add_samples
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
@@ -88,7 +89,7 @@ class FoldDriver:
         """Fold one observation, and add its samples to the series."""
         before = self.state
         self.state, events = fold(before, observation)
-        self.series.add(before, self.state, observation)
+        add_samples(self.series, before, self.state, observation)
         self.observations.append(observation)
         keep(self.events, events)
         return events

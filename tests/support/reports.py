@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.history.series import Versions, versions
+from helios_desktop.core.cluster.history.series_store import Versions, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.database import create_recording

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.history.event_log import EventLog
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.database import open_journal

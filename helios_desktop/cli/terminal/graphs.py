@@ -1,7 +1,7 @@
 """The leaders and the graphs on one time axis. Graphs are braille patterns: two samples per cell, four dots per row."""
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import groupby
 from typing import Final, NamedTuple
 
@@ -11,14 +11,14 @@ from textual.content import Content
 
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, MUTED, WARNING, Part, left, line, right
-from helios_desktop.cli.terminal.members import FRESH_NS, name_width
+from helios_desktop.cli.terminal.members import name_width
 from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.history.series import Array, Sampled
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, TERM, WAL_FSYNC, source_graphs
 from helios_desktop.core.graphs.lanes import leader_lane
-from helios_desktop.core.graphs.periods import Period
-from helios_desktop.core.graphs.samples import Samples
+from helios_desktop.core.graphs.periods import Period, sender_at, senders_of
+from helios_desktop.core.graphs.samples import Samples, value_at, values_at
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import amount_text, rate_text
 from helios_desktop.core.model.member_colours import member_colours
@@ -27,7 +27,6 @@ from helios_desktop.core.model.timestamps import NS
 FIXED_ROWS: Final = 3
 """The time axis, the leaders, and the title of the members' graph."""
 _VALUE_WIDTH: Final = 10
-_PERIOD_SAMPLES: Final = 8
 _HEADROOM: Final = 4 / 3
 """Keeps the graphs of the members apart."""
 _MIN_TOP_MS: Final = 10
@@ -47,6 +46,8 @@ class MemberGraph(NamedTuple):
     threshold: float = math.inf
     value_text: Callable[[float], str] = rate_text
     is_range: bool = False
+    states: Collection[str] = ()
+    """The names of the series whose values hold until they change."""
 
     def names(self, view: ViewState) -> list[str]:
         """Return the names of its rows."""
@@ -86,7 +87,11 @@ class Trace(NamedTuple):
 
 def member_graphs(view: ViewState, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
-    recent = {key: series for key, series in view.series.items() if series.last_s >= view.now_ns / NS - range_s}
+    recent = {
+        key: series
+        for key, series in view.series.items()
+        if series.is_lasting or series.last_s >= view.now_ns / NS - range_s
+    }
     found = []
     for graph in sorted(source_graphs(recent), key=lambda graph: graph.key != WAL_FSYNC):
         lines = [drawn for drawn in graph.lines(recent, view.state) if drawn.key in recent]
@@ -95,8 +100,11 @@ def member_graphs(view: ViewState, range_s: int) -> list[MemberGraph]:
                 named.name: _merged([recent[same.key] for same in lines if same.name == named.name]) for named in lines
             }
             is_range = not lines[0].is_member
+            sender = sender_at(senders_of([view.series]), view.now_ns / NS) if lines[0].has_sender else ""
+            title = f"{graph.title} from {sender}" if sender else graph.title
+            states = {drawn.name for drawn in lines if drawn.key.is_state}
             found.append(
-                MemberGraph(graph.title, graph.quantity.unit, series, graph.threshold, graph.value_text, is_range)
+                MemberGraph(title, graph.quantity.unit, series, graph.threshold, graph.value_text, is_range, states)
             )
     return found
 
@@ -108,33 +116,34 @@ def _merged(parts: Sequence[Sampled]) -> Sampled:
     times_s, values = np.concatenate([np.stack((part.times_s, part.values)) for part in parts], axis=1)
     order = times_s.argsort(kind="stable")
     breaks_s = np.concatenate([np.append(part.times_s[:1], part.breaks_s) for part in parts])
-    return Samples(times_s[order], values[order], np.sort(breaks_s))
+    ends_s = {at_s: end_s for part in parts for at_s, end_s in part.ends_s.items()}
+    return Samples(times_s[order], values[order], np.sort(breaks_s), ends_s)
 
 
-def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False) -> Trace:
+def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False, is_state: bool = False) -> Trace:
     """Return the highest sample of each column, or their mean.
 
-    A sample also fills the columns since the previous one, unless there is a gap. Nothing follows the last sample.
+    A sample also fills the columns since the previous one, unless there is a gap. If the series `is_state`, it fills
+    those in which it holds instead.
     """
     columns = np.full(axis.columns, np.nan)
     if series is None:
         return Trace(columns, None, None)
     first = int(np.searchsorted(series.times_s, axis.start_s))
     end = int(np.searchsorted(series.times_s, axis.now_s, side="right"))
-    if end <= first:
-        return Trace(columns, None, None)
     times_s, values = series.times_s[first:end], series.values[first:end]
     places = np.minimum((times_s - axis.start_s) // axis.step_s, axis.columns - 1).astype(np.intp)
-    is_joined = ~np.isin(times_s, series.breaks_s)
-    is_joined[0] &= first > 0
-    following = np.searchsorted(places, np.arange(places[-1]))
-    columns[: places[-1]] = np.where(is_joined[following], values[following], np.nan)
+    if is_state:
+        columns = values_at(series, axis.start_s + axis.step_s * np.arange(axis.columns))
+    elif len(places):
+        is_joined = ~np.isin(times_s, series.breaks_s)
+        is_joined[0] &= first > 0
+        following = np.searchsorted(places, np.arange(places[-1]))
+        columns[: places[-1]] = np.where(is_joined[following], values[following], np.nan)
     filled, begins, counts = np.unique(places, return_index=True, return_counts=True)
     columns[filled] = np.add.reduceat(values, begins) / counts if is_mean else np.maximum.reduceat(values, begins)
-    # A value is current until the next one is overdue.
-    period_s = np.diff(times_s[-_PERIOD_SAMPLES:])[is_joined[-_PERIOD_SAMPLES:][1:]].max(initial=0)
-    is_fresh = axis.now_s - times_s[-1] <= (1.5 * period_s + 1 if period_s else FRESH_NS / NS)
-    return Trace(columns, float(values[-1]) if is_fresh else None, float(values.max()))
+    now, shown = value_at(series, axis.now_s), np.append(values, columns[~np.isnan(columns)])
+    return Trace(columns, None if now is None else now[1], float(shown.max()) if len(shown) else None)
 
 
 def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
@@ -146,7 +155,7 @@ def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, he
     shown = names[: height - FIXED_ROWS - 1]
     rows_each = (height - FIXED_ROWS) // (len(shown) + 1)
     colours = member_colours([*view.state.nodes, *view.state.role_spans])
-    traces = [trace(graph.series[name], axis) for name in shown]
+    traces = [trace(graph.series[name], axis, is_state=name in graph.states) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
     periods = [Period(0, view.state.now_ns, view.state, view.series, ())]
     shades = _shades(periods, axis)

@@ -82,7 +82,9 @@ def _quota_bar(figures: _Figures) -> Part:
 def _uptime(figures: _Figures) -> Part:
     started = figures.report.started_ns
     return (
-        UNKNOWN if started is None or figures.node.uptime_ns is None else rough_age_text(figures.now_ns - started.value)
+        UNKNOWN
+        if started is None or figures.node.uptime_ns is None or figures.node.is_stale
+        else rough_age_text(figures.now_ns - started.value)
     )
 
 

@@ -5,7 +5,7 @@ from functools import cached_property
 from typing import Final
 
 from helios_desktop.cli.terminal.cells import widest
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.incident import Incident

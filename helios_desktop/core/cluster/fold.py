@@ -35,7 +35,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
     is_failure_a_gap,
     slow_link_event,
 )
-from helios_desktop.core.cluster.ingest.counter_samples import sample_reported, sample_resting
+from helios_desktop.core.cluster.ingest.counter_samples import sample_reported
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
 from helios_desktop.core.cluster.ingest.latency_rises import end_unreported_rises, track_rises
 from helios_desktop.core.cluster.ingest.limits import limit_reading
@@ -158,9 +158,7 @@ def _count(
     """Apply the reading to its observer, and count it there."""
     after = apply_reading(before, reading, observation)
     if before.report.status is not None and after.node not in (None, before.node) and after.capabilities.has_topics:
-        after = replace(
-            after, is_balanced=True, commit_sample=None, counter_samples={}, interval_means={}, latency_levels={}
-        )
+        after = replace(after, is_balanced=True, commit_sample=None, interval_means={}, latency_levels={})
     after = sample_reported(before, after, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
@@ -294,7 +292,8 @@ def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState
 def _enter_phase(observer: ObserverState, change: ConnectionChange, observation: Observation) -> ObserverState:
     now_ns = observation.received_ns
     is_new_phase = change.phase is not observer.connection.phase
-    if observer.connection.phase in CONNECTED and change.phase not in CONNECTED:
+    was_connected = observer.connection.phase in CONNECTED
+    if was_connected and change.phase not in CONNECTED:
         observer = close_connection(observer)
     if observer.is_balanced and change.phase is Phase.SYNCING:
         observer = replace(observer, report=MemberReport())  # only its first status says which node this is
@@ -308,6 +307,7 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
         failure, lost_ns = Cause.NONE, None
     connection = replace(
         observer.connection,
+        connected_ns=observer.connection.connected_ns if was_connected else now_ns,
         failure=failure,
         lost_ns=lost_ns,
         changed=observation,
@@ -386,7 +386,7 @@ def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     suspended = None if state.has_hindsight else inferred_events.monitor_suspended(state, observation)
     events = [event for event in (inferred_events.clock_changed(observation), suspended) if event is not None]
     for name, before in state.observers.items():
-        after, ended = end_unreported_rises(sample_resting(apply_tick(before, now_ns), now_ns), observation)
+        after, ended = end_unreported_rises(apply_tick(before, now_ns), observation)
         events += ended
         if after is before:
             continue

@@ -8,7 +8,8 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.foreign_checkpoint import with_repair
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.sampling import add_samples
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.incident import Incident
@@ -78,7 +79,7 @@ class ClusterProjection:
 
     def _apply_to(self, state: ClusterState, observation: Observation, stored: StoredEvents) -> RecordedObservation:
         after, events = fold_as_recorded(state, observation, stored)
-        self.series.add(state, after, observation)
+        add_samples(self.series, state, after, observation)
         self.state = after
         return RecordedObservation(observation, events, self.log.extend(events))
 

@@ -147,6 +147,8 @@ class ConnectionState(Struct, frozen=True, gc=False):
     """Where the last login worked; "" before the first. The path outlasts the connection."""
     is_catching_up: bool = False
     """The server is sending what the monitor missed. This ends with the next pong, or with the connection."""
+    connected_ns: EpochNs = 0
+    """Since when no message can have been missed. A handover to a new token does not change it."""
 
 
 class Traffic(Struct, frozen=True, gc=False):
@@ -197,15 +199,17 @@ class IntervalMean(Struct, frozen=True, gc=False):
     Attributes:
         fits: Counts the consistent pairs of messages. An inconsistent pair sets it far below 0.
         digits: The most decimal places in a reported average, from which the rounding error is estimated.
-        mean_ms: The mean of the RPCs between the last two counts; None if `fits` is too low, or the rounding
-            error is too large.
+        mean_ms: The mean of the RPCs between the last two counts; None if there was none, if `fits` is too low,
+            or if the rounding error is too large.
         earlier: The count and the average in milliseconds of the earlier of the two messages that give `mean_ms`.
+        called_ns: When a message last had another count.
     """
 
     fits: int = 0
     digits: int = 0
     mean_ms: float | None = None
     earlier: tuple[int, float] | None = None
+    called_ns: EpochNs = 0
 
 
 class LatencyLevel(Struct, frozen=True, gc=False):
@@ -250,8 +254,6 @@ class ObserverState(Struct, frozen=True, gc=False):
     """The id of the server's cluster, if the other servers have another id. `report` then has no status."""
     commit_sample: CounterSample | None = None
     """The commit index from which the next rate of commits is computed."""
-    counter_samples: Mapping[str, CounterSample] = MappingProxyType({})
-    """The last sample of each counter among the custom metrics, by name."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
     """The mean latency between two messages, for each kind of RPC whose last latency has no percentiles."""
     latency_levels: Mapping[str, LatencyLevel] = MappingProxyType({})

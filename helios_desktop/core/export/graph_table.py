@@ -1,33 +1,42 @@
 """The samples of a graph as text for a spreadsheet."""
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 
 from helios_desktop.core.export.csv_columns import spreadsheet_time, table_line
+from helios_desktop.core.graphs.periods import sender_at
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.formatting import TimeStyle, moment, plain_numbers
 
 
-def graph_table(columns: Mapping[str, Samples], times: TimeStyle, separator: str) -> str:
+def graph_table(
+    columns: Mapping[str, Samples], times: TimeStyle, separator: str, senders: Sequence[tuple[float, str]] = ()
+) -> str:
     """Return samples as a table with a heading and one line per time. A week takes seconds, so call it in a thread.
 
     Args:
         columns: The samples by column heading. Of two samples at the same time, the higher one is written.
         times: The time zone. The relative style gives local time.
         separator: A comma or a tab.
+        senders: The result of `senders_of`, for a last column with the node that sent each row.
     """
     times_s = np.unique(np.concatenate([np.empty(0), *(samples.times_s for samples in columns.values())]))
     table = np.full((len(columns), len(times_s)), np.nan)
     for column, samples in zip(table, columns.values(), strict=True):
         np.fmax.at(column, np.searchsorted(times_s, samples.times_s), samples.values)
-    lines = [table_line(map(plain_numbers, ("Time", *columns, "Time without offset")), separator)]
+    lines = [
+        table_line(
+            map(plain_numbers, ("Time", *columns, "Time without offset", *["Sent by"] * bool(senders))), separator
+        )
+    ]
     for at_s, row in zip(times_s.tolist(), table.T, strict=True):
         check_cancelled()
         # The clocks can change within the range, but spreadsheets take a time with an offset for text.
         at = moment(round(at_s * 1e6) * 1_000, times)
         values = ("" if math.isnan(value) else repr(value) for value in row.tolist())
-        lines.append(separator.join((at.isoformat(" ", "milliseconds"), *values, spreadsheet_time(at))) + "\r\n")
+        end = separator + table_line([sender_at(senders, at_s) or "unknown"], separator) if senders else "\r\n"
+        lines.append(separator.join((at.isoformat(" ", "milliseconds"), *values, spreadsheet_time(at))) + end)
     return "".join(lines)

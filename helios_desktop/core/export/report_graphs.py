@@ -14,16 +14,16 @@ from typing import Final, NamedTuple
 import numpy as np
 from msgspec import structs
 
-from helios_desktop.core.cluster.history.series import Array, SeriesKey
+from helios_desktop.core.cluster.history.series import Array, Sampled, SeriesKey
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
-from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, senders_of, with_term
-from helios_desktop.core.graphs.periods import Period, SeriesSource
-from helios_desktop.core.graphs.samples import Samples, SpanS, usual_value
+from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
+from helios_desktop.core.graphs.periods import Period, SeriesSource, senders_of
+from helios_desktop.core.graphs.samples import Samples, SpanS, usual_value, values_at
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
@@ -43,6 +43,8 @@ _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 _NAME_GAP: Final = 16
 _MARK_GAP: Final = 3.2
 """The least distance of the names of lines, and of numbered marks, in percent."""
+_MAX_SENDERS: Final = 100
+"""With more changes, their colours cannot be told apart."""
 _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
 _MAX_TICKS: Final = 8
@@ -153,8 +155,6 @@ class Curve:
 
     Attributes:
         samples: How many samples within the range were added.
-        low: The minimum of each column; infinity for an empty column.
-        high: The maximum of each column; minus infinity for an empty column.
         first: The first sample of each column. Unlike the extremes, these show what is usual.
     """
 
@@ -162,38 +162,56 @@ class Curve:
         self._span = span
         self._last_s = -math.inf
         self.samples = 0
-        self.low, self.high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
+        self._low, self._high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
+        self._held = np.full(COLUMNS, np.nan)
         self.first = np.zeros(COLUMNS)
         self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
+
+    @property
+    def low(self) -> Array:
+        """The minimum of each column; infinity for an empty column."""
+        return np.asarray(np.fmin(self._low, self._held))
+
+    @property
+    def high(self) -> Array:
+        """The maximum of each column; minus infinity for an empty column."""
+        return np.asarray(np.fmax(self._high, self._held))
 
     @property
     def columns(self) -> list[int]:
         """The indices of the columns (equal slices of the time range) that have at least one sample, ascending."""
         return list(map(int, np.flatnonzero(np.isfinite(self.low))))
 
-    def add(self, times_s: Array, values: Array, breaks_s: Array) -> None:
+    def add(self, times_s: Array, values: Array, breaks_s: Array, max_gap_s: float = _MAX_GAP_S) -> None:
         """Add samples that follow those added before. Samples outside of the time range are ignored.
 
         Args:
             times_s: The times in seconds since the epoch, ascending.
             values: One value per time.
-            breaks_s: The times of the samples that begin a new line. A long gap also begins a new line.
+            breaks_s: The times of the samples that begin a new line.
+            max_gap_s: A longer time between two samples also begins a new line.
         """
         since_s, until_s = self._span[0] / NS, self._span[1] / NS
-        is_within = (times_s >= since_s) & (times_s < until_s)
+        is_within = (times_s >= since_s) & (times_s < until_s) & (times_s > self._last_s)
         times_s, values = times_s[is_within], values[is_within]
         if not len(times_s):
             return
         self.samples += len(times_s)
-        is_connected = np.diff(times_s, prepend=self._last_s) <= _MAX_GAP_S
+        is_connected = np.diff(times_s, prepend=self._last_s) <= max_gap_s
         is_connected &= ~np.isin(times_s, breaks_s)
         self._last_s = float(times_s[-1])
         columns = ((times_s - since_s) / (until_s - since_s) * COLUMNS).astype(np.int64)
-        is_first = np.isinf(self.low[columns]) & (np.diff(columns, prepend=-1) > 0)
+        is_first = np.isinf(self._low[columns]) & (np.diff(columns, prepend=-1) > 0)
         self._is_connected[columns[is_first]] = is_connected[is_first]
         self.first[columns[is_first]] = values[is_first]
-        np.minimum.at(self.low, columns, values)
-        np.maximum.at(self.high, columns, values)
+        np.minimum.at(self._low, columns, values)
+        np.maximum.at(self._high, columns, values)
+
+    def hold(self, state: Sampled, until_s: float) -> None:
+        """Fill the columns in which a gauge or a total holds, up to `until_s`. A later call corrects them."""
+        starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
+        is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)
+        self._held[is_covered] = values_at(state, starts_s[is_covered])
 
     def end_line(self) -> None:
         """Break the curve, so that the next sample is not connected to the previous sample."""
@@ -210,7 +228,9 @@ class Curve:
 
     def usual(self, unusual: Sequence[SpanS]) -> float | None:
         """Return the `usual_value` outside of these times."""
-        return usual_value(Samples(self.extremes().times_s[::2], self.first[self.columns], np.empty(0)), unusual)
+        has_sample = np.isfinite(self._low[self.columns])
+        times_s, values = self.extremes().times_s[::2], self.first[self.columns]
+        return usual_value(Samples(times_s[has_sample], values[has_sample], np.empty(0)), unusual)
 
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: SpanS = (0, math.inf)) -> str:
         """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
@@ -221,13 +241,14 @@ class Curve:
             within: Only this time is drawn, in epoch seconds.
         """
         points: list[str] = []
+        lows, highs, is_connected = self.low, self.high, self._is_connected | np.isfinite(self._held)
         first, end = ((at_s * NS - self._span[0]) / (self._span[1] - self._span[0]) * COLUMNS for at_s in within)
         for column in (column for column in self.columns if first < column + 1 <= end):
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
-            joint = "L" if points and self._is_connected[column] else "M"
+            joint = "L" if points and is_connected[column] else "M"
             if is_stepped and joint == "L":
                 points.append(f"H{x:.1f}")
-            low, high = y_of(self.low[column]), y_of(self.high[column])
+            low, high = y_of(lows[column]), y_of(highs[column])
             points.append(f"{joint}{x:.1f} {low:.1f}" + (f"V{high:.1f}" if high < low - 0.05 else "h0.1"))
         return "".join(points)
 
@@ -247,12 +268,14 @@ class Curves:
         self.span, self.keys = span, keys
         self._curves: dict[SeriesKey, Curve] = {}
         self._known: set[SeriesKey] = set()
+        self.senders = set(senders_of(()))
 
-    def add(self, store: SeriesSource, *, is_new_run: bool = False) -> None:
+    def add(self, store: SeriesSource, until_ns: EpochNs, *, is_new_run: bool = False) -> None:
         """Add the samples that the chosen graphs need. Call it once per block of samples, oldest first.
 
         Args:
             store: The samples of the block.
+            until_ns: The end of its run, beyond which no value holds.
             is_new_run: The monitor was started again before this block, so no line leads to it.
         """
         for curve in self._curves.values() if is_new_run else ():
@@ -265,7 +288,11 @@ class Curves:
             if key in wanted and key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
             if key in self._curves and (series := store.get(key)) is not None:
-                self._curves[key].add(series.times_s, series.values, series.breaks_s)
+                max_gap_s = math.inf if series.ends_s else _MAX_GAP_S  # its samples say how long they hold
+                self._curves[key].add(series.times_s, series.values, series.breaks_s, max_gap_s)
+                if key.is_state:
+                    self._curves[key].hold(series, until_ns / NS)
+        self.senders.update(senders_of([store]))
 
     def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
         """Yield (definition, its (line, curve) pairs) for each graph that has data. `state` supplies the lines' names.
@@ -369,10 +396,10 @@ def graph(
         reading = reading._replace(detail=detail, extreme=reading.extreme + (" in the incident" if during else ""))
     lines: list[DrawnLine] = []
     for series, curve in found:
-        owners = [*(senders if series.sender else [(0, series.name)]), (math.inf, "")]
+        owners = [*(senders if series.has_sender else [(0, series.name)]), (math.inf, "")]
         for (since_s, node), (until_s, _next) in reversed(list(pairwise(owners))):
             colour = _BOUND_COLOUR if series.key.is_bound else colours.get(node)
-            if series.sender:
+            if series.has_sender:
                 colour = (colour or _BOUND_COLOUR)._replace(stroke="dashed" if series.is_total else "solid")
             name = series.name if all(line.name != series.name for line in lines) else ""
             if path := curve.path(y_of, is_stepped=shown.is_stepped, within=(since_s, until_s)):
@@ -467,7 +494,7 @@ def chart(
             during,
             description.incident.nodes if description else (),
             unusual=unusual_spans(rows),
-            senders=senders_of(leads, summary.end),
+            senders=sorted(curves.senders) if len(curves.senders) <= _MAX_SENDERS else senders_of(()),
         )
         for shown, lines in curves.graphs(summary.end)
     ]

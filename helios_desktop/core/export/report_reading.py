@@ -62,11 +62,12 @@ class RecordedRange:
         Raises:
             ExportCancelled: The job was cancelled. If that interrupts SQLite, it is `CancelledError`.
         """
-        blocks = [numbered for run in recorded_runs(self.reader, *self.span) for numbered in enumerate(run.blocks)]
-        for done, (place_in_run, block) in enumerate(blocks, 1):
+        runs = recorded_runs(self.reader, *self.span)
+        blocks = [(run.until_ns, *numbered) for run in runs for numbered in enumerate(run.blocks)]
+        for done, (until_ns, place_in_run, block) in enumerate(blocks, 1):
             series, _is_reduced = series_of(reversed(block()))
             for graph in curves:
-                graph.add(series, is_new_run=place_in_run == 0)
+                graph.add(series, until_ns, is_new_run=place_in_run == 0)
             job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * done / len(blocks))
 
 

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import lru_cache, partial
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -19,9 +19,11 @@ from helios_desktop.core.cluster.history.series import (
     SeriesKey,
     SeriesKind,
     is_heartbeat,
+    metric_kind,
     range_rpcs,
 )
 from helios_desktop.core.cluster.history.trends import catch_up_s
+from helios_desktop.core.cluster.ingest.present_values import present_metrics
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.samples import FRESH_S, Array, value_at
@@ -33,11 +35,12 @@ from helios_desktop.core.model.formatting import (
     bytes_text,
     latency_text,
     rate_text,
+    sent_number_text,
     share_text,
     short_count_text,
     two_digits,
 )
-from helios_desktop.core.model.messages import Metric
+from helios_desktop.core.model.messages import MAX_METRICS
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS
@@ -73,7 +76,7 @@ class GraphLine(NamedTuple):
         key: The series that is drawn.
         is_member: Whether the line belongs to one member, and so has that member's name and colour.
         is_faint: Whether it is a secondary line, such as p50 beside p99.
-        sender: The node whose RPCs to all peers the line sums up, or "the leader"; None for other lines.
+        has_sender: The line sums up the RPCs of one node to all its peers. `senders_of` says which node that is.
         is_total: Its values cover all time since the server's start.
         is_drawn: False if it is only in the legend, and does not set the axis.
     """
@@ -82,7 +85,7 @@ class GraphLine(NamedTuple):
     key: SeriesKey
     is_member: bool = True
     is_faint: bool = False
-    sender: str | None = None
+    has_sender: bool = False
     is_total: bool = False
     is_drawn: bool = True
 
@@ -114,6 +117,7 @@ def _seconds_text(seconds: float | None) -> str:
 LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 RATES: Final = Quantity("/s", rate_text, rate_text)
 COUNTS: Final = Quantity("", amount_text, short_count_text)
+GAUGES: Final = Quantity("", sent_number_text, short_count_text)
 SHARES: Final = Quantity("%", share_text, share_text)
 _SIZES: Final = [
     Quantity(unit, partial(bytes_text, unit=unit), partial(bytes_text, unit=unit)) for unit in ("B", "B/s")
@@ -148,6 +152,9 @@ class GraphDefinition:
         is_low_bad: Whether the extreme of an incident is the lowest value instead of the highest.
         is_estimate: Whether the values come from the buckets of a histogram.
         is_of_followers: Whether the leader has no value.
+        metric: The kind and the name of its series, if the graph is that of a custom metric.
+        is_log: The scale that the user has chosen; None for the one that suits the values.
+        is_own_threshold: The user has set `threshold`, so the axis always has room for it.
     """
 
     key: str
@@ -168,6 +175,9 @@ class GraphDefinition:
     is_low_bad: bool = False
     is_estimate: bool = False
     is_of_followers: bool = False
+    metric: SeriesKey | None = None
+    is_log: bool | None = None
+    is_own_threshold: bool = False
 
     @property
     def threshold_text(self) -> str:
@@ -182,11 +192,12 @@ class GraphDefinition:
             usual: The median. A peak far above it leads to a log scale; 0 keeps the scale linear.
         """
         is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
-        return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped)
+        values = np.append(values, self.threshold) if self.is_own_threshold else values
+        return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped, is_log=self.is_log)
 
     def usual_text(self, value: float) -> str:
-        """Return a usual value with two digits, as the row of a rise in latency has it."""
-        return self.value_text(two_digits(value))
+        """Return a usual value with two digits, as the row of a rise in latency has it. A gauge keeps its digits."""
+        return self.value_text(value if self.quantity is GAUGES else two_digits(value))
 
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it is an estimate."""
@@ -378,7 +389,7 @@ def _by_name(kind: SeriesKind, keys: Collection[SeriesKey], _state: ClusterState
 
 
 def _catch_up_text(lag: Sampled, at_s: float) -> str:
-    found = value_at(lag, at_s, 0)
+    found = value_at(lag, at_s)
     left_s = None if found is None or found[1] <= IN_FLIGHT_LAG else catch_up_s(lag, at_s)
     return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
 
@@ -439,16 +450,17 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     ]
 
 
-def _range_lines(rpc: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
-    sender = node_name_of(next(iter(state.observers)), state) if len(state.observers) == 1 else "the leader"
-    lines = [GraphLine(stat, SeriesKey("rpc_range", rpc, stat), is_member=False, sender=sender) for stat in RANGE_STATS]
+def _range_lines(rpc: str, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    lines = [
+        GraphLine(stat, SeriesKey("rpc_range", rpc, stat), is_member=False, has_sender=True) for stat in RANGE_STATS
+    ]
     if _has_totals(rpc, keys):
         totals = (
             line._replace(name=f"{line.name} since start", is_faint=True, is_total=True, is_drawn=not line.key.is_bound)
             for line in lines
         )
         lines = [
-            GraphLine("mean", SeriesKey("rpc_range", rpc, "interval mean"), is_member=False, sender=sender),
+            GraphLine("mean", SeriesKey("rpc_range", rpc, "interval mean"), is_member=False, has_sender=True),
             *totals,
         ]
     return [line for line in lines if line.key in keys]
@@ -463,29 +475,33 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
 
     Args:
         keys: The keys of all known series. Keys that do not belong to custom metrics are ignored.
-        state: Supplies each metric's `help` text, which becomes the graph's explanation.
+        state: Supplies the metrics without a history, and each `help` text, which becomes the graph's explanation.
     """
     reports = (observer.report.metrics for observer in state.observers.values())
     metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
-    found = dict.fromkeys((key.kind, key.name) for key in _keys(keys, *METRIC_KINDS))
-    return [
-        _metric(kind, name, metrics.get(name))
-        for kind, name in found
-        if kind != "counter" or ("mean", name) not in found
-    ]
+    found: set[tuple[str, SeriesKind]] = {(key.name, key.kind) for key in keys if key.kind in METRIC_KINDS}
+    for observer in state.observers.values():
+        found.update((name, metric_kind(metric)) for name, metric in present_metrics(state, observer).items())
+    graphs = []
+    for name, kind in sorted(found, key=lambda pair: (name_order(pair[0]), pair)):
+        if kind != "counter" or (name, "mean") not in found:
+            metric = metrics.get(name)
+            graphs.append(_metric(kind, name, metric.help if metric else "", bool(metric and metric.is_distribution)))
+    return graphs
 
 
-def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefinition:
-    help_text = "" if metric is None else one_line(metric.help)
+@lru_cache(MAX_METRICS)
+def _metric(kind: SeriesKind, name: str, sent_help: str, is_distribution: bool) -> GraphDefinition:
+    help_text, series = one_line(sent_help), SeriesKey(kind, name, "value")
     # The kind is part of the key, so that it is the same in every cluster.
     key, lines = f"{METRIC}{kind}:{name}", partial(_by_observer, kind, name)
-    quantity, explanation, caption = COUNTS, help_text, help_text
+    quantity, explanation, caption = GAUGES, help_text, help_text
     valid_s = FRESH_S
     if kind == "mean":
         quantity, valid_s = _BY_SUFFIX.get(name.partition("{")[0].rpartition("_")[2], COUNTS), MEAN_VALID_S
         caption = "Mean of the latest observations"
         explanation = f"{help_text}\n{caption}.".strip()
-    elif metric is not None and metric.is_distribution:
+    elif is_distribution:
         # Under its own name, the rate of a histogram of durations would read like a duration.
         name, quantity = f"Count of {name}", RATES
         caption = "Observations per second. Their values are unknown"
@@ -502,13 +518,19 @@ def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefiniti
         explanation,
         caption,
         topic=Topic.CUSTOM_METRICS,
-        placeholder=lambda _state: "No data yet: a counter is shown as its increase, which needs two values.",
+        placeholder=lambda _state: (
+            "No data yet: a counter is shown as its increase, which needs two values."
+            if kind == "counter"
+            else "No data: no value was recorded in this period."
+        ),
         valid_s=valid_s,
+        metric=series,
     )
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
-    return [GraphLine(node_name_of(key.observer, state), key) for key in _keys(keys, kind) if key.name == name]
+    named = (key for key in keys if key.name == name)
+    return [GraphLine(node_name_of(key.observer, state), key) for key in _keys(named, kind)]
 
 
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:

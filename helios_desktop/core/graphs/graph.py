@@ -2,10 +2,10 @@
 
 import math
 from collections.abc import Callable, Iterator, Sequence
-from itertools import pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
@@ -14,9 +14,10 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands_between
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
-from helios_desktop.core.graphs.periods import Period, series_keys
+from helios_desktop.core.graphs.periods import Period, sender_at, senders_of, series_keys
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
+    SAME_TIME_S,
     Point,
     Polyline,
     Samples,
@@ -24,14 +25,17 @@ from helios_desktop.core.graphs.samples import (
     evenly_spread,
     growth,
     joined,
+    last_sample,
     median,
     part_of,
     polyline,
-    sample_on_line,
     stepped,
     time_ns,
     times_without_data,
     usual_value,
+    valid_part,
+    value_at,
+    with_holds,
 )
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
@@ -40,10 +44,8 @@ from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
-POINTER_REACH_S: Final = 7.5
-"""Beside a line, the pointer shows the value of a sample at most this far away: one and a half status periods."""
-_POINTER_PX: Final = 3
-"""The width within which the pointer finds a spike."""
+_POINTER_PX: Final = 4
+"""The pointer finds a spike that is at most this far away."""
 
 
 class VisibleData(NamedTuple):
@@ -62,6 +64,7 @@ class VisibleData(NamedTuple):
         affected: The members of a report's incident. Their lines take precedence for the extreme value.
         placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
         unusual: The faults and rises that *usually* leaves out, as for `usual_value`.
+        selected_state: The state at the selected time, if a time is selected and was read.
     """
 
     periods: Sequence[Period]
@@ -76,6 +79,7 @@ class VisibleData(NamedTuple):
     affected: tuple[str, ...] = ()
     placeholder: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
     unusual: Sequence[SpanS] = ()
+    selected_state: ClusterState | None = None
 
     @property
     def end_s(self) -> float:
@@ -113,7 +117,7 @@ class ShownLine(NamedTuple):
     Attributes:
         line: The name and the series.
         samples: All samples.
-        visible: The samples in the time range.
+        visible: The samples in the time range, and for a state the one that holds at its start.
         points: The downsampled points to draw.
         last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
         has_ended: Whether `last` is no longer a current value.
@@ -157,6 +161,8 @@ class GraphRow:
         placeholder: The placeholder text of an empty graph, otherwise "".
         data: The input of the last `update`.
         off: The visible periods in which the graph's topic was turned off.
+        senders: The result of `senders_of`, if the lines have a sender.
+        sender: The node that sent the `current` values of such lines; otherwise "".
     """
 
     def __init__(self, definition: GraphDefinition) -> None:
@@ -169,6 +175,7 @@ class GraphRow:
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self.lines: list[ShownLine] = []
         self.off: list[Gap] = []
+        self.senders, self.sender = senders_of(()), ""
         self._points: dict[str, Point] = {}
         self._summaries: list[LegendRow] | None = None
 
@@ -183,6 +190,8 @@ class GraphRow:
         drawn = [shown for shown in self.all_lines if shown.line.is_drawn]
         self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or drawn or self.all_lines
         self.placeholder = "" if self.lines or self.off else self._placeholder()
+        has_sender = any(line.has_sender for line in lines)
+        self.senders = senders_of(period.series for period in data.periods if has_sender)
         self.axis, self._summaries = self._fit_axis(), None
         self.read(data.pointed_ns)
 
@@ -204,12 +213,13 @@ class GraphRow:
                 `extreme` if `data.focus_s` is set.
         """
         lines = self.lines if self.isolated else self.all_lines
+        self.sender = sender_at(self.senders, self.data.end_s if pointed_ns is None else pointed_ns / NS)
         if pointed_ns is None:
             self._points = {line.line.name: line.last for line in lines if not line.has_ended}
             self.reading = self.extreme() or self._latest()
             return
         at_s = self._known_s(pointed_ns)
-        self._points = self._samples_at(lines, at_s, 0)
+        self._points = {line.line.name: point for line in lines if (point := value_at(line.samples, at_s))}
         if any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
             self._points, self.reading = {}, GraphReading("Off", is_old=True)
         else:
@@ -226,21 +236,16 @@ class GraphRow:
         The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
         """
         scale, sign = self.data.scale, -1 if self.definition.is_low_bad else 1
-        found = self._samples_at(
-            self.read_lines, self._known_s(at_ns), _POINTER_PX * scale.span_ns / NS / scale.width_px
+        at_s, reach_s = at_ns / NS, _POINTER_PX * scale.span_ns / NS / scale.width_px
+        parts = (
+            part_of(line.visible, max(scale.since_ns / NS, at_s - reach_s), at_s + reach_s) for line in self.read_lines
         )
-        visible = (point for point in found.values() if scale.since_ns <= point[0] * NS <= scale.until_ns)
-        point = max(visible, key=lambda point: sign * point[1], default=None)
+        near = (point for part in parts for point in zip(part.times_s.tolist(), part.values.tolist(), strict=True))
+        point = max(near, key=lambda point: (sign * point[1], -abs(point[0] - at_s)), default=None)
         return at_ns if point is None else time_ns(point)
 
     def _known_s(self, at_ns: int) -> float:
         return min(at_ns, max((self.data.now_ns, *(period.until_ns for period in self.data.periods)))) / NS
-
-    def _samples_at(self, lines: Sequence[ShownLine], at_s: float, column_s: float) -> dict[str, Point]:
-        valid_s, sign = self.definition.valid_s, -1 if self.definition.is_low_bad else 1
-        reach_s = POINTER_REACH_S if valid_s == FRESH_S or math.isinf(valid_s) else valid_s / 2
-        found = ((line.line.name, sample_on_line(line.samples, at_s, reach_s, column_s, sign)) for line in lines)
-        return {name: point for name, point in found if point is not None}
 
     def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
         """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
@@ -252,17 +257,8 @@ class GraphRow:
         """
         if not is_peak:
             return self._points.get(line.name)
-        times_s, values, _breaks_s = next(shown.visible for shown in self.all_lines if shown.line == line)
+        times_s, values, *_gaps = next(shown.visible for shown in self.all_lines if shown.line == line)
         return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
-
-    def sent_samples(self, shown: ShownLine) -> Samples:
-        """Return the visible samples of `shown`, one of `all_lines`, that come from a message.
-
-        Samples that were added only to repeat the last value until the next message are left out.
-        """
-        times_s, values, breaks_s = shown.visible
-        is_sent = ~np.isin(times_s, _samples_of(self.data, GraphLine("", shown.line.key.held)).times_s)
-        return Samples(times_s[is_sent], values[is_sent], breaks_s)
 
     @property
     def text(self) -> str:
@@ -322,25 +318,21 @@ class GraphRow:
 
     def _shown(self, line: GraphLine) -> ShownLine | None:
         """Return the line, or None if nothing of it is in the time range."""
-        data, samples = self.data, _samples_of(self.data, line)
+        data, samples = self.data, samples_of(self.data.periods, line.key)
+        samples = growth(samples) if line.key.kind == "counter" else samples
         start_s, end_s = data.scale.since_ns / NS, data.scale.until_ns / NS
-        points = polyline(samples, start_s, end_s, data.scale.width_px)
-        visible = part_of(samples, start_s, math.nextafter(end_s, math.inf))
-        if not len(visible.values) and not points.joins.any():
+        if line.key.is_state:
+            visible = valid_part(samples, start_s, end_s + SAME_TIME_S)
+            points = polyline(with_holds(visible, data.end_s), start_s, end_s, data.scale.width_px)
+        else:
+            visible = part_of(samples, start_s, math.nextafter(end_s, math.inf))
+            points = polyline(samples, start_s, end_s, data.scale.width_px)
+        last, current = last_sample(samples, end_s), value_at(samples, data.end_s)
+        if last is None or not (len(visible.values) or points.joins.any() or value_at(samples, start_s)):
             return None
-        last = max(0, int(np.searchsorted(samples.times_s, data.end_s, side="right")) - 1)
-        last_s = float(samples.times_s[last])
-        # How long a value is current depends on how often its source reports, and on the resolution.
-        period_s = float(np.diff(samples.times_s[max(0, last - 4) : last + 1]).max(initial=0.0)) or math.inf
-        valid_s = min(self.definition.valid_s, max(POINTER_REACH_S, 3 * period_s))
-        is_old = not 0 <= data.end_s - last_s <= max(valid_s, (end_s - start_s) / data.scale.width_px)
-        is_blind = data.blind_ns is not None and data.blind_ns / NS <= data.end_s
         points = stepped(points) if self.definition.is_stepped else points
-        # The last value of a follower is recent for a while after it was elected.
-        is_leader = self.definition.is_of_followers and line.member == data.state.health.leader
-        is_old = is_old or (is_leader and data.end_s >= data.now_ns / NS - 1)
-        has_ended = is_old or is_blind or self.is_off or math.isinf(self.definition.valid_s)
-        return ShownLine(line, samples, visible, points, (last_s, float(samples.values[last])), has_ended)
+        has_ended = current is None or self.is_off or is_outdated(self.definition, line, data)
+        return ShownLine(line, samples, visible, points, current or last, has_ended)
 
     def _placeholder(self) -> str:
         data = self.data
@@ -367,6 +359,8 @@ class GraphRow:
         if old is None:
             return GraphReading(detail="no data" if self.lines else "")
         age = age_text(data.now_ns - round(old.last[0] * NS))
+        if old.line.key.kind == "counter" and value_at(samples_of(data.periods, old.line.key), data.end_s):
+            return GraphReading(detail=f"unchanged for {age}", is_old=True)
         return GraphReading(text(old.last[1]), f"{age} ago", old.line.name, is_old=True)
 
     def _highest(self, at_s: float) -> GraphReading | None:
@@ -380,9 +374,8 @@ class GraphRow:
         if len(self.lines) > 1:
             samples = next(line.samples for line in self.lines if line.line.name == name)
             note = self.definition.note(samples, _time_before(samples, at_s))
-            detail = (
-                f"{name} {note}" if note else self.definition.highest or whose_text(name, list(self.current.values()))
-            )
+            whose = whose_text(name, list(self.current.values()), self.definition, self.data.state)
+            detail = f"{name} {note}" if note else self.definition.highest or whose
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.threshold)
 
     def extreme(self) -> GraphReading | None:
@@ -401,8 +394,8 @@ class GraphRow:
         found: list[tuple[float, float, str, float | None]] = []
         unseen_s = 0.0
         for line in self.read_lines:
-            times_s, values, _breaks_s = line.visible
-            is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
+            times_s, values, *_gaps = line.visible
+            is_within = ((times_s >= since_s) | _holds_at(line, since_s)) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():
                 at = int(np.where(is_within, sign * values, -np.inf).argmax())
                 usual = float(values[0]) if self.definition.is_stepped else self._usual(line)
@@ -445,14 +438,19 @@ class GraphRow:
         return self.definition.axis(np.concatenate(drawn or [np.zeros(1)]), usual)
 
 
-def whose_text(name: str, values: Sequence[float]) -> str:
-    """Return `on node2`, or `on all nodes` if there are several values and all are equal.
+def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:
+    """Return `on node2`, or for several equal values `on all nodes`, `on all followers` or `on 2 nodes`.
 
     Args:
         name: The node with the highest value.
-        values: The values of all nodes.
+        values: The values of all nodes that have one.
+        graph: Says whether the leader has a value.
+        state: Supplies the number of nodes.
     """
-    return "on all nodes" if len(values) > 1 and min(values) == max(values) else f"on {name}"
+    if len(values) == 1 or min(values) != max(values):
+        return f"on {name}"
+    noun, expected = ("followers", len(state.members) - 1) if graph.is_of_followers else ("nodes", len(state.members))
+    return f"on {'all' if len(values) >= expected else len(values)} {noun}"
 
 
 def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:
@@ -476,14 +474,29 @@ def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale)
     return list(found.values())
 
 
-def _samples_of(data: VisibleData, line: GraphLine) -> Sampled:
-    parts: list[Sampled] = []
-    edges_s = [-math.inf, *(period.since_ns / NS for period in data.periods[1:]), math.inf]
-    for period, (since_s, until_s) in zip(data.periods, pairwise(edges_s), strict=False):
-        if (series := period.series.get(line.key)) is not None:
-            series = growth(series) if line.key.kind == "counter" else series
-            parts.append(series if len(data.periods) == 1 else part_of(series, since_s, until_s))
-    return joined(parts, [band.since_ns / NS for band in bands_between(data.periods)])
+def samples_of(periods: Sequence[Period], key: SeriesKey) -> Sampled:
+    """Return the samples of a series in all periods, which are oldest first. No value outlasts its period."""
+    parts = [
+        valid_part(series, period.since_ns / NS if number else -math.inf, period.until_ns / NS + 4 * SAME_TIME_S)
+        for number, period in enumerate(periods)
+        if (series := period.series.get(key)) is not None
+    ]
+    return joined(parts, [band.since_ns / NS for band in bands_between(periods)])
+
+
+def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
+    """Return whether a line has no value at the end of the range, although its last sample is recent."""
+    if math.isinf(graph.valid_s):
+        return True  # it has a value only when something happens
+    if graph.topic is Topic.STATUS and data.blind_ns is not None and data.blind_ns / NS <= data.end_s:
+        return True
+    is_present = data.end_s >= data.now_ns / NS - 1
+    return is_present and graph.is_of_followers and line.member == data.state.health.leader
+
+
+def _holds_at(line: ShownLine, at_s: float) -> npt.NDArray[np.bool_]:
+    held = value_at(line.visible, at_s) if line.line.key.is_state else None
+    return np.equal(line.visible.times_s, math.nan if held is None else held[0])
 
 
 def _time_before(samples: Sampled, at_s: float) -> float:

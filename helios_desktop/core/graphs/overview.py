@@ -1,25 +1,28 @@
 """A graph in one row of a list: its present value, and a sparkline of its highest line."""
 
-import math
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 import numpy as np
-from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
+from helios_desktop.core.cluster.history.series import MIN_VALID_S, Sampled, SeriesKey, metric_kind
+from helios_desktop.core.cluster.ingest.present_values import present_metric
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.graphs.definitions import GraphDefinition
-from helios_desktop.core.graphs.graph import VisibleData, whose_text
-from helios_desktop.core.graphs.samples import Array, growth, joined, part_of
-from helios_desktop.core.model.formatting import amount_text, rate_text, rough_age_text, short_count_text, two_digits
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, node_name_of
+from helios_desktop.core.graphs.graph import VisibleData, is_outdated, samples_of, whose_text
+from helios_desktop.core.graphs.samples import Array, Point, growth, last_sample, value_at, values_at
+from helios_desktop.core.model.formatting import (
+    rate_text,
+    rough_age_text,
+    sent_number_text,
+    short_count_text,
+)
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS, EpochNs
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
-_RATE_S: Final = 20.0
-"""A rate is the mean of this period, so that it is steady enough to read."""
 
 
 class GraphOverview(NamedTuple):
@@ -27,7 +30,7 @@ class GraphOverview(NamedTuple):
 
     Attributes:
         value: The formatted latest value; "" if the visible range has none, or the topic is off.
-        note: The rate of a counter, a qualifier such as `on node2`, or the age of an old value.
+        note: The rate of a counter, a qualifier such as `on node2` or `unchanged for 40 s`, or the age of an old value.
         sparkline: The highest value in each of `COLUMNS` parts of the visible range; NaN for a part without data.
         is_off: Whether the graph's topic is turned off.
         is_old: Whether the value is no longer current.
@@ -40,10 +43,22 @@ class GraphOverview(NamedTuple):
     is_old: bool = False
 
 
+class _LineValue(NamedTuple):
+    """The value of one line. Lines are compared by these fields in order, so a counter that grows comes first."""
+
+    has_rate: bool
+    rate: float
+    value: float
+    name: str
+    sent_s: float
+
+
 def graph_overview(
     definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey], at_ns: EpochNs | None = None
 ) -> GraphOverview:
-    """Return the latest value and the sparkline of a graph.
+    """Return the value and the sparkline of a graph.
+
+    Of several lines, the value is that of the highest; for a counter, that of the line that grows fastest.
 
     Args:
         definition: The graph.
@@ -51,76 +66,78 @@ def graph_overview(
         keys: The keys of all series in `data.periods`.
         at_ns: The time of the value; None for the end of the range.
     """
-    if at_ns is not None:
-        state = replace(data.state, nodes={}, off_spans=())  # what they say about the present does not apply
-        then = graph_overview(definition, data._replace(now_ns=at_ns, state=state, blind_ns=None), keys)
-        return then._replace(sparkline=graph_overview(definition, data, keys).sparkline)
-    since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
-    edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
-    sparkline, valid_s = np.full(COLUMNS, np.nan), definition.valid_s
-    is_rare = math.isinf(valid_s)  # it has a value only when something happens
-    is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
-    latest: list[tuple[float, str, str]] = []
-    old: list[tuple[float, float]] = []
-    lines = [line for line in definition.lines(keys, data.state) if not line.key.is_bound]
-    for line in lines:
-        samples = joined(
-            [
-                part_of(series, max(since_s - valid_s, period.since_ns / NS), min(now_s, period.until_ns / NS) + 1e-3)
-                for period in data.periods
-                if (series := period.series.get(line.key)) is not None
-            ]
-        )
+    at_s = data.end_s if at_ns is None else at_ns / NS
+    edges_s = np.linspace(data.scale.since_ns / NS, data.scale.until_ns / NS, COLUMNS + 1)
+    sparkline, current, old = np.full(COLUMNS, np.nan), list[_LineValue](), list[Point]()
+    for line in definition.lines(keys, data.state):
+        if line.key.is_bound or line.is_total:
+            continue
+        samples = samples_of(data.periods, line.key)
         drawn = growth(samples) if line.key.kind == "counter" else samples
-        sparkline = np.fmax(sparkline, _highest(drawn, edges_s, now_s, 0 if is_rare else valid_s))
-        node = data.state.nodes.get(line.key.name) if line.key.kind == "lag" else None
-        is_unknown = data.blind_ns is not None or (node is not None and node.lag is None and now_s == data.now_ns / NS)
-        if (value := _present(samples, now_s, valid_s)) is not None and not is_unknown:
-            rates = drawn.values[drawn.times_s > now_s - _RATE_S] if line.key.kind == "counter" else ()
-            latest.append((value, f"+{rate_text(two_digits(float(np.mean(rates))))}" if len(rates) else "", line.name))
-        elif len(samples.times_s):
-            old.append((float(samples.times_s[-1]), float(samples.values[-1])))
-    if is_off or not (latest or old):
-        return GraphOverview("", "", sparkline, is_off)
+        sparkline = np.fmax(sparkline, _highest(drawn, edges_s))
+        if (point := value_at(samples, at_s)) and (at_ns is not None or not _is_unknown_now(definition, line, data)):
+            rate = value_at(drawn, at_s) if line.key.kind == "counter" else None
+            current.append(_LineValue(rate is not None, rate[1] if rate else 0, point[1], line.name, point[0]))
+        elif last := last_sample(samples, at_s):
+            old.append(last)
+    if at_ns is None and definition.topic is not None and off_since_ns(data.state, definition.topic) is not None:
+        return GraphOverview("", "", sparkline, is_off=True)
+    if current := current or _without_history(definition, data, at_ns):
+        text, note = _text(definition, max(current).value), _note(definition, current, data.state, at_s)
+        return GraphOverview(text, note, sparkline, is_off=False)
+    if not old:
+        return GraphOverview("", "", sparkline, is_off=False)
+    sent_s, value = max(old)
+    age = rough_age_text(round((at_s - sent_s) * NS))
+    return GraphOverview(_text(definition, value), f"{age} old", sparkline, is_off=False, is_old=True)
+
+
+def _is_unknown_now(definition: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
+    node = data.state.nodes.get(line.key.name) if line.key.kind == "lag" and data.end_s == data.now_ns / NS else None
+    return is_outdated(definition, line, data) or (node is not None and node.lag is None)
+
+
+def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int | None) -> list[_LineValue]:
+    """Return the values of a custom metric from the state, which also has those beyond the limit of the history."""
+    state = data.state if at_ns is None else data.selected_state
+    if state is None or definition.metric is None:
+        return []
+    return [
+        _LineValue(False, 0, sent.metric.value, node_name_of(observer.name, state), sent.at_ns / NS)
+        for observer in state.observers.values()
+        if (sent := present_metric(state, observer, definition.metric.name))
+        and metric_kind(sent.metric) == definition.metric.kind
+        and sent.at_ns <= data.scale.until_ns
+    ]
+
+
+def _text(definition: GraphDefinition, value: float) -> str:
+    if definition.metric is None or definition.metric.kind == "mean":
+        return definition.value_text(value)
     # The value of a counter is its total, and not the rate that its graph has.
-    is_raw = lines[0].key.kind in ("gauge", "counter")
-    text = _raw_text if is_raw else definition.value_text
-    if not latest:
-        at_s, value = max(old)
-        age = rough_age_text(data.now_ns - round(at_s * NS))
-        return GraphOverview(text(value), f"{age} old", sparkline, is_off, is_old=True)
-    value, note, name = max(latest)
-    whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
-    is_highest = len(latest) > 1
-    if lines[0].key.kind == "mean":
-        note = "mean"
-    elif is_raw:
-        is_highest = value != min(latest)[0]
-    elif is_rare:
-        note = "last"
-    return GraphOverview(text(value), note or (whose if is_highest else ""), sparkline, is_off)
+    return sent_number_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
 
 
-def _raw_text(value: float) -> str:
-    return amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
+def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, at_s: float) -> str:
+    shown, kind = max(lines), definition.metric and definition.metric.kind
+    name, values = short_names(state.members).of(shown.name), [line.value for line in lines]
+    whose = f"on {name}" if min(values) != max(values) else ""
+    if kind is None:
+        return whose_text(name, values, definition, state) if len(lines) > 1 else ""
+    if kind == "mean":
+        return "mean"
+    if shown.has_rate:
+        return f"+{rate_text(shown.rate)} {whose}".rstrip()
+    unsent_s = at_s - max(line.sent_s for line in lines)
+    if kind == "counter" and unsent_s >= MIN_VALID_S:
+        return f"unchanged for {rough_age_text(round(unsent_s * NS))}"
+    return whose
 
 
-def _present(samples: Sampled, now_s: float, valid_s: float) -> float | None:
-    is_fresh = len(samples.times_s) > 0 and now_s - samples.times_s[-1] <= valid_s
-    return float(samples.values[-1]) if is_fresh else None
-
-
-def _highest(samples: Sampled, edges_s: Array, now_s: float, valid_s: float) -> Array:
-    """Return the highest value between each two edges. Without one there, the last one counts while it is fresh."""
-    times, values = samples.times_s, samples.values
-    found = np.full(len(edges_s) - 1, np.nan)
-    if not len(times):
-        return found
-    begins = np.searchsorted(times, edges_s)
-    last = begins[:-1] - 1
-    is_held = (last >= 0) & (edges_s[:-1] - times[last] <= valid_s) & (edges_s[:-1] <= now_s)
-    found[is_held] = values[last[is_held]]
+def _highest(samples: Sampled, edges_s: Array) -> Array:
+    """Return the highest value between each two edges. Without a sample there, the one that holds counts."""
+    found, begins = values_at(samples, edges_s[:-1]), np.searchsorted(samples.times_s, edges_s)
     has_samples = np.diff(begins) > 0
     if has_samples.any():
-        found[has_samples] = np.maximum.reduceat(values[: begins[-1]], begins[:-1][has_samples])
+        found[has_samples] = np.maximum.reduceat(samples.values[: begins[-1]], begins[:-1][has_samples])
     return found

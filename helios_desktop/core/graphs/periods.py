@@ -1,10 +1,13 @@
 """What is known about a stretch of time: its state, series and incidents."""
 
-from collections.abc import Collection, Iterable
+from bisect import bisect_right
+from collections.abc import Collection, Iterable, Sequence
+from operator import itemgetter
 from typing import NamedTuple, Protocol
 
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.samples import SAME_TIME_S
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import EpochNs
 
@@ -40,3 +43,23 @@ class Period(NamedTuple):
 def series_keys(periods: Iterable[Period]) -> set[SeriesKey]:
     """Return the keys of the series that any of the periods has."""
     return {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping
+
+
+def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
+    """Return from when on, in epoch seconds, which node sent the latency that sums up all its peers.
+
+    The list is sorted, and begins at 0. The node is "" if it is unknown, as in the recordings of earlier versions.
+    """
+    found = {
+        (at_s, key.name)
+        for source in sources
+        for key in source.keys()  # noqa: SIM118 - not always a mapping
+        if key.kind == "sender" and (marks := source.get(key)) is not None
+        for at_s in marks.times_s.tolist()
+    }
+    return [(0, ""), *sorted(found)]
+
+
+def sender_at(senders: Sequence[tuple[float, str]], at_s: float) -> str:
+    """Return the node of a time in epoch seconds, given the result of `senders_of`."""
+    return senders[max(0, bisect_right(senders, at_s + SAME_TIME_S, key=itemgetter(0)) - 1)][1]

@@ -10,16 +10,12 @@ from typing import Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import (
-    TOPICS,
+from helios_desktop.core.cluster.history.series import TOPICS, SeriesKey, SeriesTail, arrays_of
+from helios_desktop.core.cluster.history.series_store import (
     SamplesError,
-    SeriesKey,
     SeriesStore,
-    SeriesTail,
-    arrays_of,
     decode_samples,
     new_samples,
-    versions,
 )
 from helios_desktop.core.cluster.ingest.interval_means import mean_text
 from helios_desktop.core.cluster.state import ClusterState
@@ -130,11 +126,12 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
 
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
     """Return the samples after the last checkpoint. A series that the last ones lack begins after a gap."""
-    series, stored = position.projection.series, position.stored
-    latest = versions(series)
+    continued, begun = SeriesStore(), SeriesStore()
+    for key, series in position.projection.series.items():
+        (continued if key in position.stored else begun).put(key, series)
     return (
-        SampleRow(new_samples(series, {**latest, **stored}), is_after_hole=False),
-        SampleRow(new_samples(series, {key: latest[key] for key in stored}), is_after_hole=True),
+        SampleRow(new_samples(continued, position.stored), is_after_hole=False),
+        SampleRow(new_samples(begun, {}), is_after_hole=True),
     )
 
 
@@ -196,8 +193,8 @@ class RecordedSeries:
         """Return the samples of a series; None if it is unknown or damaged."""
         if key in self._tails:
             with suppress(ValueError):
-                times_s, values, breaks_s = arrays_of(self._tails.pop(key)[::-1])
-                self._joined[key] = Samples(times_s, values, np.array(breaks_s))
+                times_s, values, breaks_s, ends_s = arrays_of(self._tails.pop(key)[::-1])
+                self._joined[key] = Samples(times_s, values, np.array(breaks_s), ends_s)
         return self._joined.get(key)
 
 

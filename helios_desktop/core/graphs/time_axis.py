@@ -195,7 +195,9 @@ def _unit_of(text: Callable[[float], str], value: float) -> tuple[float, str]:
     return 10.0 ** round(math.log10(float(plain_numbers(number).replace(" ", "")) / value)), unit
 
 
-def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) -> AxisRange:
+def axis_range(
+    values: Floats, usual: float, *, is_whole: bool, is_level: bool, is_log: bool | None = None
+) -> AxisRange:
     """Return a round range with room for all values.
 
     A linear range begins at zero, so that a height can be read as an amount, or below zero for negative values.
@@ -206,6 +208,7 @@ def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) 
         is_whole: Whether the values are integers, so that the ticks should be too.
         is_level: Whether only differences matter. The scale is then linear, and begins just below the lowest value if
             that is far from zero.
+        is_log: The scale, whatever `usual` is; None to let the values decide. Negative values always get a linear one.
     """
     lowest, highest = float(values.min()), float(values.max())
     if lowest < 0:
@@ -213,10 +216,11 @@ def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) 
         return AxisRange(-size, size)
     if highest < _MIN_VALUE:
         return AxisRange(0.0, 2.0 if is_whole else 1.0)
-    if 0 < usual * _LOG_FACTOR < highest and not is_level:
+    has_spike = 0 < usual * _LOG_FACTOR < highest and not is_level
+    if has_spike if is_log is None else is_log:
         top = math.ceil(math.log10(highest))
         # The lowest bucket of a histogram gives values just below a power of ten. They get no decade of their own.
-        low = math.floor(math.log10(1.02 * values[values > 0].min())) - (lowest == 0)
+        low = min(top - 1, math.floor(math.log10(1.02 * values[values > 0].min())) - (lowest == 0))
         has_zero = lowest == 0 or low < top - _MAX_DECADES
         return AxisRange(10.0 ** max(low, top - _MAX_DECADES), 10.0**top, is_log=True, has_zero=has_zero)
     has_floor = is_level and lowest > highest - lowest and 2 < lowest < _MAX_EXACT_FLOAT

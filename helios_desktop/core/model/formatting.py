@@ -87,6 +87,18 @@ def amount_text(amount: float | None, unit: str = "") -> str:
     return with_unit(_MINUS + number if amount < 0 else number, unit)
 
 
+def sent_number_text(number: float | None) -> str:
+    """Format a number that a server has sent, like `99.96` or `1 204.5`; `—` for None, NaN and infinity.
+
+    It keeps six significant digits, and more if it would otherwise read as a whole number that it is not.
+    """
+    if number is None or not 1e-4 <= abs(number) < 1e6:
+        return amount_text(number)
+    texts = (f"{abs(number):.{digits}g}" for digits in range(6, 13))
+    whole, point, decimals = next((text for text in texts if "." in text), f"{abs(number):.0f}").partition(".")
+    return f"{_MINUS if number < 0 else ''}{count_text(int(whole))}{point}{decimals}"
+
+
 def short_count_text(count: float) -> str:
     """Abbreviate a number to at most three significant digits and an SI prefix, such as `12.3 G`."""
     return _scaled_text(count, ("", "k", "M", "G", "T", "P", "E"))

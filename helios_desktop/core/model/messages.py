@@ -533,20 +533,19 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.type in DISTRIBUTIONS
 
     def mean(self, before: "Metric | None") -> float | None:
-        """Return the mean of the latest observations; None if there are none, or the mean is not finite.
+        """Return the mean of the latest observations; None if there are no new ones, or the mean is not finite.
 
         If the metric lists its observations, the last `MEAN_OBSERVATIONS` count. Otherwise its sum and count are used.
 
         Args:
-            before: The previous report of this metric, whose sum and count are subtracted unless the count fell. None
-                gives the mean since the start.
+            before: The previous report of this metric, if any. A sum without it covers no known time, and has no mean.
         """
+        if before is not None and (before.value, before.observations) == (self.value, self.observations):
+            return None
         latest = (self.observations or ())[-MEAN_OBSERVATIONS:]
         total, count = sum(latest), float(len(latest))
-        if not latest and self.sum is not None:
-            total, count = self.sum, self.value
-            if before is not None and before.sum is not None and before.value <= count:
-                total, count = total - before.sum, count - before.value
+        if not latest and self.sum is not None and before is not None and before.sum is not None:
+            total, count = self.sum - before.sum, self.value - before.value
         return total / count if count >= 1 and math.isfinite(total) else None
 
     def summary(self, name: str) -> str:

@@ -4,7 +4,7 @@ from pathlib import Path
 from typing import Protocol
 
 from helios_desktop.core.cluster.history.event_log import EventLog
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus

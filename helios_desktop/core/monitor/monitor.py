@@ -23,7 +23,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.continuation import first_tick
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.state import ClusterState, LastSeen, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig

@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
-from helios_desktop.core.cluster.history.series import Versions, new_samples, versions
+from helios_desktop.core.cluster.history.series_store import Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer import Checkpoint, NewRun

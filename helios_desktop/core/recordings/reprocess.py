@@ -9,7 +9,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.history.event_log import EventLog
-from helios_desktop.core.cluster.history.series import SeriesStore, Versions, new_samples, versions
+from helios_desktop.core.cluster.history.series_store import SeriesStore, Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY

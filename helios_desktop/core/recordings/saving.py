@@ -13,7 +13,7 @@ from pathlib import Path
 
 from msgspec.structs import replace as replace_fields
 
-from helios_desktop.core.cluster.history.series import SamplesError, longest_samples, split_samples
+from helios_desktop.core.cluster.history.series_store import SamplesError, longest_samples, split_samples
 from helios_desktop.core.journal.copying import (
     CopyPart,
     TimeSlice,

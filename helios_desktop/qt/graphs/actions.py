@@ -5,11 +5,11 @@ from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import QBuffer, QPoint, QPointF, Qt
-from PySide6.QtGui import QCursor, QImage, QKeySequence, QPixmap, QShortcut
+from PySide6.QtGui import QActionGroup, QCursor, QImage, QKeySequence, QPixmap, QShortcut
 from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox
 
 from helios_desktop.core.export.graph_table import graph_table
-from helios_desktop.core.graphs.definitions import LATENCY
+from helios_desktop.core.graphs.definitions import LATENCY, GraphDefinition
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
     clock_style,
@@ -23,6 +23,7 @@ from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.graphs.graph_list import show_latency, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
@@ -111,10 +112,27 @@ class GraphActions:
         menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
         menu.addAction("Remove graph", partial(self._panel.shown.toggle, key)).setEnabled(len(shown) > 1)
         menu.addSeparator()
+        scales = QActionGroup(menu)
+        for title, is_log in (("Automatic scale", None), ("Linear scale", False), ("Logarithmic scale", True)):
+            scale = scales.addAction(menu.addAction(title, partial(self._choose_scale, key, is_log)))
+            scale.setCheckable(True)
+            scale.setChecked(graph.definition.is_log is is_log)
+        menu.addAction("Threshold…", partial(self._ask_threshold, graph.definition))
+        menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
+
+    def _choose_scale(self, key: str, is_log: bool | None) -> None:
+        self._panel.selection.choose_scale(key, is_log)
+        self._panel.redraw()
+
+    def _ask_threshold(self, graph: GraphDefinition) -> None:
+        dialog = ThresholdDialog(graph, self._panel)
+        dialog.chosen.connect(partial(self._panel.selection.choose_threshold, graph.key))
+        dialog.chosen.connect(self._panel.redraw)
+        dialog.open()
 
     def _save_table(self, graph: GraphRow) -> None:
         self._with_table(graph, ",", lambda make: self._ask_path("csv", lambda: make().encode("utf-8-sig")))
@@ -193,10 +211,8 @@ class GraphActions:
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         if any(period.is_reduced for period in graph.data.periods):
             unit += " [older rows can be only extremes: select a shorter range for all samples]"
-        if graph.lines and (sender := graph.lines[0].line.sender):
-            unit = f" from {sender} to all its peers{unit}"
-        columns = {f"{title} {shown.line.name}{unit}": graph.sent_samples(shown) for shown in graph.lines}
-        use(partial(graph_table, columns, times, separator))
+        columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
+        use(partial(graph_table, columns, times, separator, graph.senders if graph.sender else ()))
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""

@@ -15,6 +15,7 @@ from PySide6.QtCore import (
 from PySide6.QtGui import QPainter, QPainterStateGuard, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.cluster.history.metric_history import choose_metrics
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import (
@@ -22,7 +23,6 @@ from helios_desktop.core.graphs.definitions import (
     standard_graphs,
 )
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
-from helios_desktop.core.graphs.lanes import senders_of
 from helios_desktop.core.graphs.periods import Period, series_keys
 from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.samples import SpanS
@@ -137,7 +137,7 @@ class GraphCanvas(QWidget):
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
         view.navigator.moved.connect(self._follow)
-        view.time_changed.connect(self._fill_tables)
+        view.time_changed.connect(self._show_selected_state)
         view.incident_changed.connect(self.redraw)
 
     # Which graphs
@@ -221,7 +221,7 @@ class GraphCanvas(QWidget):
         measures, names, px = self._measures, self.view.names, self._measures.axis + 1
         lines = [shown.line for shown in self.selection.graphs[LATENCY].all_lines]
         texts = {*map(names.of, ("cluster", *self.view.latest.members, *(line.name for line in lines)))}
-        texts |= {f"from {names.of(line.sender)}" for line in lines if line.sender}
+        texts |= {f"from {names.of(node)}" for _since_s, node in self.selection.graphs[LATENCY].senders if node}
         widest = max((measure_text(text, px) for text in texts), default=0)
         needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
         least = max(measures.names, needed - max(0, round(widest - measure_text("node10", px))))
@@ -367,9 +367,10 @@ class GraphCanvas(QWidget):
         width = self._plot_px
         start_s, end_s = self._visible_s(width, is_still=is_still)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
+        choose_metrics(source.series, source.state, self.selection.chosen_metrics)
         periods = self._loader.request(view, source, self.scale)
         keys = series_keys(periods)
-        self.selection.update_source(keys, view.latest)
+        self.selection.update_source(keys, view.latest, source.config.saved_id or source.config.name)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
         follower = view.node if has_graphs and view.node != view.latest_health.leader else None
@@ -421,6 +422,7 @@ class GraphCanvas(QWidget):
             blind_since_ns(view.latest),
             placeholder=graph_placeholder,
             unusual=self._unusual,
+            selected_state=self._selected_state,
         )
 
     def _style_of(self, periods: Sequence[Period]) -> GraphStyle:
@@ -442,7 +444,6 @@ class GraphCanvas(QWidget):
             colours,
             shaded,
             markers,
-            senders_of(self.lanes.leads, view.latest),
             faults,
         )
 
@@ -463,6 +464,17 @@ class GraphCanvas(QWidget):
         self._show_times()
         self.labels.place(self.drawn)
         self._fill_tables()
+
+    @property
+    def _selected_state(self) -> ClusterState | None:
+        selected = self.view.navigator.selected
+        return None if selected is None else selected.state
+
+    def _show_selected_state(self) -> None:
+        self._fill_tables()
+        if self.data.selected_state is not self._selected_state and not self._is_stale:
+            self.data = self.data._replace(selected_state=self._selected_state)
+            self.updated.emit()
 
     def _fill_tables(self) -> None:
         view, zone = self.view, clock_style(self.view.times)

@@ -1,6 +1,6 @@
 """The lists *Custom metrics* and *More graphs*: the values of further graphs, which a click adds or removes."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -18,6 +18,7 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QHeaderView,
+    QLineEdit,
     QMenu,
     QStyledItemDelegate,
     QStyleOptionViewItem,
@@ -26,18 +27,22 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from helios_desktop.core.cluster.history.metric_history import history_limit
 from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.ingest.present_values import present_metrics
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, graph_overview
 from helios_desktop.core.graphs.periods import series_keys
 from helios_desktop.core.graphs.samples import median
-from helios_desktop.core.model.formatting import clock_style, row_time_text
+from helios_desktop.core.model.formatting import clock_style, count_text, row_time_text
+from helios_desktop.core.model.messages import MAX_METRICS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.icons import line_icon
-from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import theme_of
+from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip, show_font
 from helios_desktop.qt.widgets.painting import (
@@ -47,6 +52,8 @@ from helios_desktop.qt.widgets.painting import (
 
 TURNED_OFF: Final = "Turned off"
 _METRICS_OFF: Final = "Custom metrics are turned off"
+_FILTER_FROM: Final = 12
+"""A list with this many metrics gets a field to filter it."""
 _NAME, _SPARKLINE, _VALUE, _NOTE, _SIGN = range(5)
 
 
@@ -57,26 +64,41 @@ class ListedGraph(NamedTuple):
     title: str
 
 
-def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
+def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedGraph]:
     """Return the rows of *Custom metrics* and *More graphs*, with their headings.
 
     The latency and the commit rate are listed only while they are not in view.
+
+    Args:
+        panel: The panel with the graphs.
+        words: List only the graphs whose titles contain all of these, which must be in lower case.
     """
     usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
     keys = series_keys(panel.data.periods)
     graphs = [
         ListedGraph(key, title)
         for key, title in panel.selection.titles.items()
-        if key not in usual and (key.startswith(METRIC) or panel.shown.has(key) or _has_data(panel, key, keys))
+        if key not in usual
+        and all(word in title.lower() for word in words)
+        and (key.startswith(METRIC) or panel.shown.has(key) or _has_data(panel, key, keys))
     ]
     metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
     others = [graph for graph in graphs if not graph.key.startswith(METRIC)]
     is_off = not metrics and off_since_ns(panel.view.latest, Topic.CUSTOM_METRICS) is not None
     rows = [ListedGraph("", _METRICS_OFF)] if is_off else []
-    for heading, listed in (("Custom metrics", metrics), ("More graphs", others)):
+    for heading, listed in (("  ·  ".join(("Custom metrics", *_limit_texts(panel))), metrics), ("More graphs", others)):
         if listed:
             rows += [ListedGraph("", "  ·  ".join(filter(None, (heading, _past_text(panel))))), *listed]
-    return rows
+    return rows or ([ListedGraph("", "No metric matches")] if words else [])
+
+
+def _limit_texts(panel: GraphsPanel) -> Iterator[str]:
+    state = panel.view.latest
+    tables = [present_metrics(state, observer) for observer in state.observers.values()]
+    if any(len(table) >= MAX_METRICS for table in tables):
+        yield f"Limited to {count_text(MAX_METRICS)} per node"
+    if (count := len(set().union(*tables))) > history_limit(state):
+        yield f"History for {history_limit(state)} of {count_text(count)}"
 
 
 def _has_data(panel: GraphsPanel, key: str, keys: set[SeriesKey]) -> bool:
@@ -137,6 +159,8 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
     keys = series_keys(panel.data.periods)
     if when := _past_text(panel):
         menu.addAction(when).setEnabled(False)
+    for limit in _limit_texts(panel):
+        menu.addAction(limit).setEnabled(False)
     for row in listed_graphs(panel):
         if not row.key:
             menu.addSeparator()
@@ -168,6 +192,10 @@ class GraphList(QTreeWidget):
     """Lists the custom metrics and further graphs of `panel`, each with a sparkline and its value.
 
     A click or Enter adds the graph of a row, or removes it. "Turned off" leads to the subscriptions.
+
+    Attributes:
+        filter: The field above a long list.
+        pane: Holds the field and the list. Put this widget into the layout.
     """
 
     def __init__(self, panel: GraphsPanel) -> None:
@@ -188,6 +216,7 @@ class GraphList(QTreeWidget):
         self.setItemDelegateForColumn(_SPARKLINE, _Sparkline(self))
         header = self.header()
         header.setStretchLastSection(False)
+        header.setResizeContentsPrecision(0)  # only the rows in view
         header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         header.setSectionResizeMode(_NAME, QHeaderView.ResizeMode.Stretch)
         header.setSectionResizeMode(_SPARKLINE, QHeaderView.ResizeMode.Fixed)
@@ -195,11 +224,22 @@ class GraphList(QTreeWidget):
         self.clicked.connect(self._activate)
         self.verticalScrollBar().valueChanged.connect(self._show_values)
         panel.updated.connect(self._refresh)
+        self.filter = QLineEdit(placeholderText="Filter metrics", clearButtonEnabled=True)
+        self.filter.setAccessibleName("Filter metrics")
+        self.filter.textChanged.connect(self._refresh)
+        panel.view.leaving_cluster.connect(self.filter.clear)
+        self._filter_row = QWidget()
+        self._filter_row.setLayout(vbox(self.filter, margins=(MARGIN // 2, 2, MARGIN, 0)))
+        self._filter_row.hide()
+        self.pane = QWidget()
+        self.pane.setLayout(vbox(self._filter_row, self, grows=self))
 
     def _refresh(self) -> None:
         if not self.isVisible():
             return
-        if (listed := listed_graphs(self._panel)) != list(self.rows):
+        count = sum(key.startswith(METRIC) for key in self._panel.selection.graphs)
+        self._filter_row.setVisible(count >= _FILTER_FROM or bool(self.filter.text()))
+        if (listed := listed_graphs(self._panel, self.filter.text().lower().split())) != list(self.rows):
             self._show_rows(listed)
         self._show_values()
         names = [row.title for row in self.rows if row.key]
@@ -239,7 +279,9 @@ class GraphList(QTreeWidget):
             item.setIcon(_SIGN, line_icon(sign, theme.text_secondary))
             item.setData(_SPARKLINE, Qt.ItemDataRole.UserRole, overview.sparkline.tolist())
             item.setData(_SIGN, Qt.ItemDataRole.AccessibleTextRole, f"{action} graph")
-            tip = row.title, graph.definition.explanation, f"Click to {action} its graph."
+            has_history = graph.definition.metric is None or _has_data(panel, row.key, keys)
+            history = "" if has_history else "It has no history until its graph is added."
+            tip = row.title, graph.definition.explanation, history, f"Click to {action} its graph."
             item.setToolTip(_NAME, plain_tip("\n".join(filter(None, tip))))
 
     def _activate(self, index: Index) -> None:

@@ -98,7 +98,7 @@ class LegendTable(QTableWidget):
         fitting = place.height() // row_px - len(titles)
         self.setAccessibleName(f"Values of {placed.graph.definition.title}")
         count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
-        sender = f"from {placed.style.names.of(rows[0].line.sender)}" if rows[0].line.sender else ""
+        sender = f"from {placed.style.names.of(placed.graph.sender)}" if placed.graph.sender else ""
         self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
         header = self.horizontalHeader()
         if header.styleSheet() != (sheet := header_sheet(px - 1)):
@@ -156,9 +156,7 @@ class LegendTable(QTableWidget):
             font.setUnderline(is_link and column == _VALUE and graph.data.pointed_ns is not None)
             item.setFont(font)
             tip = (
-                text
-                if column
-                else row.line.name + (f", from {row.line.sender} to all its peers" if row.line.sender else "")
+                text if column else row.line.name + (f", from {graph.sender} to all its peers" if graph.sender else "")
             )
             item.setToolTip(plain_tip(f"{tip}\nClick to open the message" if is_link else tip))
             if not column:

@@ -13,11 +13,10 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QToolTip
 
-from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.timeline.fault_bars import FaultBar, fault_at
+from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.row import Row, event_row
 from helios_desktop.qt.graphs.canvas import FIXED_LANES, GraphCanvas
 from helios_desktop.qt.graphs.lanes import event_at
@@ -119,14 +118,8 @@ class GraphsPanel(GraphCanvas):
         self.view.navigator.select_time(at_ns, row)
 
     def _sample_time(self, at_ns: int, at: QPointF) -> int:
-        """Snap to a sample, but not across the visible beginning or end of a fault or a band."""
         graph = self.graph_at(at)
-        sample_ns = graph.sample_time(at_ns) if graph and self.visible_time(at_ns) else at_ns
-        first_ns, last_ns = sorted((at_ns, sample_ns))
-        spans: list[FaultBar | Band] = [*self._style.faults, *self._style.bands]
-        edges_ns = (edge_ns for span in spans for edge_ns in (span.since_ns, span.until_ns) if edge_ns)
-        is_near = self._is_near(at_ns, sample_ns, sample_ns)
-        return sample_ns if is_near or not any(first_ns <= edge_ns <= last_ns for edge_ns in edges_ns) else at_ns
+        return graph.sample_time(at_ns) if graph and self.visible_time(at_ns) else at_ns
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Arrows move the selected time, and with Shift the range; plus and minus zoom, and 0 resets."""

@@ -13,7 +13,7 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import TimeStyle, latency_text
 from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.short_names import ShortNames
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.timeline.fault_bars import FaultBar
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.style.theme import Theme
@@ -58,7 +58,6 @@ class GraphStyle(NamedTuple):
         colours: Colour and stroke by node ID.
         bands: The outages and times without data, which are shaded.
         markers: The vertical lines across all plots.
-        senders: The result of `senders_of`.
         faults: The bars of the lane *Faults*.
     """
 
@@ -69,7 +68,6 @@ class GraphStyle(NamedTuple):
     colours: Mapping[str, MemberColour]
     bands: Sequence[Band]
     markers: Sequence[Marker]
-    senders: Sequence[tuple[float, str]] = ((0, ""),)
     faults: Sequence[FaultBar] = ()
 
     def colour_of(self, node: str) -> QColor:
@@ -94,10 +92,8 @@ class PlacedGraph:
 
     def pen_of(self, line: GraphLine, node: str | None = None) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line, or of the part that `node` has measured."""
-        theme, data = self.style.theme, self.graph.data
-        if node is None and line.sender:
-            at_s = data.end_s if data.pointed_ns is None else data.pointed_ns / NS
-            node = max((sender for sender in self.style.senders if sender[0] <= at_s), default=(0, ""))[1]
+        theme = self.style.theme
+        node = self.graph.sender if node is None and line.has_sender else node
         node = line.member if line.is_member else node or ""
         if line.key.is_bound and len(self.graph.all_lines) > 1:
             return theme.text_tertiary, Qt.PenStyle.SolidLine

@@ -1,7 +1,8 @@
 """Which graphs a source has, and which of them the user selected."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Final
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Struct
@@ -14,6 +15,7 @@ from helios_desktop.core.graphs.definitions import (
     COMMIT_RATE,
     LAG,
     LATENCY,
+    METRIC,
     ROUND_TRIP,
     WAL_FSYNC,
     GraphDefinition,
@@ -25,6 +27,7 @@ from helios_desktop.core.graphs.definitions import (
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import series_keys
 
+MAX_THRESHOLD: Final = 1e12
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG)
 """The graphs that are shown beside the latency, if the user selected none."""
@@ -39,11 +42,15 @@ class GraphChoice(Struct, frozen=True, omit_defaults=True):
         shown: The keys of the selected graphs, from top to bottom.
         rpc: The kind of RPC in the latency graph.
         statistic: The statistic in the latency graph, such as p99.
+        is_log: Whether the scale is logarithmic, by the key of the graph.
+        thresholds: The user's own thresholds, by cluster and then by the key of the graph.
     """
 
     shown: tuple[str, ...] = ()
     rpc: str = ""
     statistic: str = ""
+    is_log: dict[str, bool] = {}
+    thresholds: dict[str, dict[str, Annotated[float, msgspec.Meta(gt=0, le=MAX_THRESHOLD)]]] = {}
 
 
 class GraphSelection:
@@ -64,6 +71,8 @@ class GraphSelection:
         except msgspec.MsgspecError:  # people can edit the file
             self._choice = GraphChoice()
         self.graphs = {definition.key: GraphRow(definition) for definition in definitions}
+        self._standard_definitions = {key: graph.definition for key, graph in self.graphs.items()}
+        self._cluster = ""
         self.standard = frozenset(self.graphs)
         """The keys of the graphs that do not depend on what the source sends."""
         self.latency = LATENCY
@@ -95,7 +104,7 @@ class GraphSelection:
         """Return the keys of the selected graphs in order; without a selection, up to `default_count` default keys."""
         # The latency that was chosen for one cluster stands for whichever this one has.
         chosen = dict.fromkeys(self.latency if _is_latency(key) else key for key in self._choice.shown)
-        known = [key for key in chosen if key in self.titles]
+        known = [key for key in chosen if self._has(key)]
         return known or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
@@ -117,6 +126,25 @@ class GraphSelection:
             statistic: One of `latencies[rpc]`, such as p99.
         """
         self._store(rpc=rpc, statistic=statistic)
+
+    @property
+    def chosen_metrics(self) -> tuple[str, ...]:
+        """The names of the custom metrics whose graphs are selected."""
+        return tuple(key.split(":", 2)[-1] for key in self._choice.shown if key.startswith(METRIC))
+
+    def choose_scale(self, key: str, is_log: bool | None) -> None:
+        """Store whether the graph with this key has a log scale. None lets its values decide."""
+        self._store(is_log=_with_entry(self._choice.is_log, key, is_log))
+
+    def choose_threshold(self, key: str, threshold: float | None) -> None:
+        """Store the threshold of a graph for the shown cluster, in its unit. None returns to the graph's own."""
+        of_cluster = _with_entry(self._choice.thresholds.get(self._cluster, {}), key, threshold)
+        self._store(thresholds=_with_entry(self._choice.thresholds, self._cluster, of_cluster or None))
+
+    def _customized(self, graph: GraphDefinition) -> GraphDefinition:
+        if (threshold := self._choice.thresholds.get(self._cluster, {}).get(graph.key)) is not None:
+            graph = replace(graph, threshold=threshold, is_own_threshold=True)
+        return replace(graph, is_log=self._choice.is_log[graph.key]) if graph.key in self._choice.is_log else graph
 
     def peak_text(self, rpc: str, data: VisibleData) -> str:
         """Return the highest latency of `rpc`, a key of `latencies`, in `data` as `peak 80 ms`; "" without samples."""
@@ -142,8 +170,15 @@ class GraphSelection:
         self._choice = msgspec.structs.replace(self._choice, **changes)
         self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
 
-    def update_source(self, keys: Collection[SeriesKey], state: ClusterState) -> None:
-        """Update `graphs` and the latency choices for a source that has the series `keys` and this state."""
+    def update_source(self, keys: Collection[SeriesKey], state: ClusterState, cluster: str) -> None:
+        """Update `graphs` and the latency choices for a source.
+
+        Args:
+            keys: The keys of its series.
+            state: Its latest state.
+            cluster: The name under which its thresholds are stored.
+        """
+        self._cluster = cluster
         found = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
         self.latencies, choice = latency_choices(keys, state), self._choice
         self.rpc = choice.rpc if choice.rpc in self.latencies else next(iter(self.latencies), "")
@@ -151,10 +186,10 @@ class GraphSelection:
         found[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
         # A source that measures the disks of the members does not measure the RPCs between them.
         self.latency = WAL_FSYNC if WAL_FSYNC in found and not self.latencies else LATENCY
-        for key in self.graphs.keys() - self.standard - found.keys():
-            del self.graphs[key]
-        for key, definition in found.items():
-            self.graphs.setdefault(key, GraphRow(definition)).definition = definition
+        definitions = self._standard_definitions | found
+        self.graphs = {key: self.graphs.get(key) or GraphRow(definition) for key, definition in definitions.items()}
+        for key, definition in definitions.items():
+            self.graphs[key].definition = self._customized(definition)
 
 
 class RpcDelegate(QStyledItemDelegate):
@@ -171,3 +206,7 @@ class RpcDelegate(QStyledItemDelegate):
 
 def _is_latency(key: str) -> bool:
     return key == LATENCY or key.startswith(_EARLIER_LATENCIES)
+
+
+def _with_entry(entries: Mapping[str, object], key: str, value: object) -> dict[str, object]:
+    return {name: kept for name, kept in {**entries, key: value}.items() if kept is not None}

@@ -31,7 +31,7 @@ from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make
 from helios_desktop.qt.widgets.labels import make_note, show_text
 
 EVERYTHING: Final = 0
-LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, EVERYTHING)
+LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, EVERYTHING)
 DEFAULT_LENGTH_S: Final = 600
 _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
 """A new cluster is shown in the first range that has room for all its data. There are few, because each is a jump."""
@@ -65,9 +65,12 @@ class VisibleRange(QObject):
         self._opens_whole = True
         self._data_s = 0.0
         view.source_changed.connect(self._open_whole)
+        view.navigator.present_requested.connect(self._open_whole)
 
     def _open_whole(self) -> None:
-        self._opens_whole = True
+        was_whole, self._opens_whole = self._opens_whole, True
+        if self.recorded is not None and not was_whole:
+            self.length_changed.emit()
 
     @property
     def selected(self) -> SpanS | None:

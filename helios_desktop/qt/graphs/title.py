@@ -88,4 +88,4 @@ class GraphTitle(QWidget):
         if graph.lines:
             yield definition.caption
             yield "log scale" if graph.axis.is_log else ""
-            yield definition.threshold_text if definition.threshold < graph.axis.top else ""
+            yield definition.threshold_text if definition.threshold <= graph.axis.top else ""

@@ -7,8 +7,8 @@ from itertools import islice
 from typing import Final
 
 from helios_desktop.core.cluster.health.replication import find_link
-from helios_desktop.core.cluster.history.series import MAX_METRICS
 from helios_desktop.core.cluster.incidents.advice import node_steps
+from helios_desktop.core.cluster.ingest.present_values import present_metrics
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
@@ -23,6 +23,7 @@ from helios_desktop.core.model.formatting import (
     date_time_text,
     latency_text,
     plain_numbers,
+    sent_number_text,
     signed_text,
     size_text,
 )
@@ -52,12 +53,14 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
-from helios_desktop.qt.wording.card_text import TURNED_OFF, indices_text, uptime_value
+from helios_desktop.qt.wording.card_text import TURNED_OFF, uptime_value
 from helios_desktop.qt.wording.connection_text import phase_text
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
 """How long the test waits for different types of messages, after the first status."""
+_MAX_METRICS: Final = 128
+"""A longer text takes too long to lay out each second."""
 
 
 class NodeDetails(DetailsPage):
@@ -121,7 +124,7 @@ class NodeDetails(DetailsPage):
                 ),
                 shorten(self._comparison(node)),
                 section("Latency of its RPCs", lines(list(_latencies(own, now_ns)), 120)),
-                section("Custom metrics", lines(list(_metrics(own, now_ns)), 120)),
+                section("Custom metrics", lines(list(_metrics(state, node.id, now_ns)), 120)),
                 shorten(
                     section("Connection from this machine", self._connection(node) if state.has_connections else "")
                 ),
@@ -251,8 +254,8 @@ class NodeDetails(DetailsPage):
         return (
             ("Role", lambda node: role_word(members[node.id]) if node.id in members else UNKNOWN),
             ("Term", lambda node: amount_text(node.term)),
-            ("Commit index", lambda node: indices_text(node, self._view.state, self._view.health.leader)[0]),
-            ("Last applied", lambda node: indices_text(node, self._view.state, self._view.health.leader)[1]),
+            ("Commit index", lambda node: count_text(node.commit_index)),
+            ("Last applied", lambda node: count_text(node.last_applied)),
             ("Entries behind", lambda node: amount_text(node.lag)),
             ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
             ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),
@@ -368,13 +371,20 @@ def _latencies(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
             yield DetailLine(rpc, "", text, _age_if_old(report.latency.at_ns, now_ns))
 
 
-def _metrics(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
-    if report.metrics is None:
+def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine]:
+    observer = observers_by_node(state.observers.values()).get(node)
+    if observer is None or (table := observer.report.metrics) is None:
         return
-    for name, metric in islice(report.metrics.value.metrics.items(), MAX_METRICS):
+    present = present_metrics(state, observer)
+    for name, metric in islice(table.value.metrics.items(), _MAX_METRICS):
         title = f"Count of {name}" if metric.is_distribution else name
-        age = _age_if_old(report.lacking_metrics_ns.get(name, report.metrics.at_ns), now_ns)
-        yield DetailLine(one_line(title), amount_text(metric.value), one_line(f"({metric.type}) {metric.help}"), age)
+        sent_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
+        age = "" if name in present else f"{age_text(now_ns - sent_ns)} ago"
+        yield DetailLine(
+            one_line(title), sent_number_text(metric.value), one_line(f"({metric.type}) {metric.help}"), age
+        )
+    if (more := len(table.value.metrics) - _MAX_METRICS) > 0:
+        yield DetailLine(f"{count_text(more)} more", "", "They are in the list Custom metrics.")
 
 
 def _age_if_old(at_ns: int, now_ns: int) -> str:

@@ -26,7 +26,7 @@ from helios_desktop.qt.widgets.labels import (
     show_tip,
 )
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
-from helios_desktop.qt.wording.card_text import AT_LEAST, TURNED_OFF, Card, CardValue, cards_of
+from helios_desktop.qt.wording.card_text import TURNED_OFF, Card, CardValue, cards_of
 
 LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
 """If room is short, values leave all cards in this order. A click on a card shows them all."""
@@ -50,6 +50,7 @@ class NodeCards(QWidget):
         super().__init__()
         self._view = view
         self.cards: dict[str, NodeCard] = {}
+        self._contents: Sequence[Card] = ()
         self._placed: tuple[int, list[str]] = 0, []
         self._grid = QGridLayout(self)
         self._grid.setContentsMargins(MARGIN, 0, MARGIN, 0)
@@ -62,7 +63,9 @@ class NodeCards(QWidget):
     def refresh(self) -> None:
         """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""
         view = self._view
-        cards = self._contents()
+        if not (view.is_loading and self._contents):
+            self._contents = self._read_cards()
+        cards = self._contents
         show_dimmed(self, is_dimmed=view.is_loading)
         width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
         # By the window's width, so that the side panel only makes the cards narrower.
@@ -77,10 +80,8 @@ class NodeCards(QWidget):
             colour = colours[card.node].dark if view.theme.name == "dark" else colours[card.node].light
             self.cards[card.node].show_card(card, QColor(colour), labels, room)
 
-    def _contents(self) -> Sequence[Card]:
+    def _read_cards(self) -> Sequence[Card]:
         view = self._view
-        if view.is_loading and self.cards:
-            return [widget.card for widget in self.cards.values()]
         cards = cards_of(view.state, view.health, view.now_ns, view.times)
         return [_blank(card, view.missing) for card in cards] if view.missing else cards
 
@@ -111,9 +112,7 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
     """Return the labels of the values that fit into `room` pixels on every card."""
     widths: dict[str, float] = {}
     for value in (value for card in cards for value in card.values):
-        # The sign comes and goes with each status, and must not push another value off the cards.
-        longest = AT_LEAST + value.text.removeprefix(AT_LEAST) if value.label in {"Commit", "Applied"} else value.text
-        text = measure_text(longest, BODY, MEDIUM) + (GAP if value.is_off else 0)
+        text = measure_text(value.text, BODY, MEDIUM) + (GAP if value.is_off else 0)
         widths[value.label] = max(widths.get(value.label, 0), measure_text(value.label, SMALL), text)
     for label in LEAVING_ORDER:
         if sum(width + 1 + PAD for width in widths.values()) - PAD > room:
@@ -189,7 +188,7 @@ class NodeCard(RowButton):
             return
         self.card, self._drawn = card, drawn
         self.setAccessibleName(f"{card.node}: {card.state}")  # a screen reader would repeat a name with ages in it
-        show_tip(self, card.text)
+        show_tip(self, f"{card.text}\n{card.reported}".strip())
         show_kind(self, _kind_of(card))
         ink = theme.on_critical if card.is_lost else theme.text_tertiary if card.is_past else colour
         self._symbol.display(card.symbol, ink)

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QGridLayout, QWidget
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
 from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import (
@@ -53,8 +54,6 @@ from helios_desktop.qt.wording.connection_text import ProblemTracker, active_obs
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 _COMMITS: Final = SeriesKey("commit_rate", "", "value")
-_VALID_S: Final = 15.0
-"""A rate is no longer current after three status messages are missing."""
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _MAX_INCIDENTS: Final = 30
 _SPAN_S: Final = 900.0
@@ -356,6 +355,5 @@ def _current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None
     if is_stopped:
         return 0.0
     series = source.series.get(_COMMITS)
-    if series is None or not len(series) or source.now_ns() / 1e9 - series.last_s > _VALID_S:
-        return None
-    return float(series.values[-1])
+    found = None if series is None else value_at(series, source.now_ns() / 1e9)
+    return None if found is None else found[1]

@@ -174,7 +174,7 @@ class Panels(QWidget):
     @property
     def in_order(self) -> tuple[QWidget, ...]:
         """The parts of the page in reading order."""
-        lists = (self.timeline, self.warnings, self.graph_list)
+        lists = (self.timeline, self.warnings, self.graph_list.pane)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
         return (self.nodes, *middle, self.side)
 
@@ -209,7 +209,7 @@ class Panels(QWidget):
         is_wide = width >= WIDE_PX and self._view.has_graphs
         self._arrange(is_wide=is_wide)
         self._place_graph_list()
-        self.graph_list.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
+        self.graph_list.pane.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         is_chosen = 0 < share < 1 and self._view.has_graphs
         lanes, wanted = self.charts.lanes_px, len(self.charts.shown.wanted)
@@ -234,10 +234,10 @@ class Panels(QWidget):
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
         list_px = graph_list_width(width) if (self._is_wide or self.side.isHidden()) and has_metrics else 0
-        self.graph_list.setVisible(list_px > 0)
+        self.graph_list.pane.setVisible(list_px > 0)
         self.timeline.header.more_graphs.setVisible(not list_px and self._view.has_graphs)
-        self.graph_list.setMinimumWidth(0 if self._is_wide else list_px)
-        self.graph_list.setMaximumWidth(width if self._is_wide else list_px)
+        self.graph_list.pane.setMinimumWidth(0 if self._is_wide else list_px)
+        self.graph_list.pane.setMaximumWidth(width if self._is_wide else list_px)
 
     def _open_graph_menu(self) -> None:
         button = self.timeline.header.more_graphs
@@ -265,7 +265,7 @@ class Panels(QWidget):
         rows = _splitter()
         rows.addWidget(self.timeline)
         rows.addWidget(self.warnings)
-        self._lists = hbox(rows, self.graph_list, gap=0, grows=rows)
+        self._lists = hbox(rows, self.graph_list.pane, gap=0, grows=rows)
         self._lists_pane.setLayout(self._lists)
         for pane in (self._graphs_pane, self._lists_pane):
             pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter

@@ -4,13 +4,13 @@ from collections.abc import Iterator
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.leader import is_reported_stopped
-from helios_desktop.core.cluster.health.nodes import SAME_PERIOD_NS
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
     age_text,
+    clock_style,
     count_text,
     rough_age_text,
     size_text,
@@ -26,7 +26,6 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 
 TURNED_OFF: Final = "Turned off"
-AT_LEAST: Final = "≥\N{NO-BREAK SPACE}"
 SEPARATOR: Final = "  ·  "
 _UPTIME_VALID_NS: Final = 35 * NS
 """Three periods of the slowest source that is polled for uptimes."""
@@ -64,6 +63,7 @@ class Card(NamedTuple):
         is_past: All reports are stale, and `role` is the last one reported.
         role: The node's role; unknown if it is lost.
         has_problem: The node takes part in the cluster, but needs attention.
+        reported: When the status with these values arrived, as a sentence; "" without a status.
     """
 
     node: str
@@ -76,6 +76,7 @@ class Card(NamedTuple):
     is_past: bool = False
     role: Role = Role.UNKNOWN
     has_problem: bool = False
+    reported: str = ""
 
     @property
     def cause(self) -> str:
@@ -108,7 +109,19 @@ def cards_of(state: ClusterState, health: ClusterHealth, now_ns: EpochNs, times:
     cards = [_with_finding(_card(member, state, health, now_ns, times), member, health) for member in members]
     cards = [_with_error(card, state, now_ns) for card in cards]
     names = short_names(state.members)
-    return [card._replace(cause_parts=tuple(map(names.shorten, card.cause_parts))) for card in cards]
+    return [
+        card._replace(
+            cause_parts=tuple(map(names.shorten, card.cause_parts)),
+            reported=_reported_text(state.nodes[card.node], times),
+        )
+        for card in cards
+    ]
+
+
+def _reported_text(node: NodeState, times: TimeStyle) -> str:
+    if node.reported_ns is None or node.commit_index is None:
+        return ""
+    return f"Reported at {time_text(node.reported_ns, clock_style(times), digits=1)}"
 
 
 def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
@@ -179,9 +192,8 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
     else:
         yield CardValue("Term", count_text(node.term), is_old)
         if state.reports_replication:
-            commit, applied = indices_text(node, state, None if is_old else state.health.leader)
-            yield CardValue("Commit", commit, is_old)
-            yield CardValue("Applied", applied, is_old)
+            yield CardValue("Commit", count_text(node.commit_index), is_old)
+            yield CardValue("Applied", count_text(node.last_applied), is_old)
         if role is Role.LEADER and state.reports_replication:
             status = observer.report.status
             yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
@@ -189,7 +201,8 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
             is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
             brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
             yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
-    uptime = uptime_value(node, state, now_ns, is_old=is_old)
+    # A node that is partitioned still runs, and reports.
+    uptime = uptime_value(node, state, now_ns, is_old=is_old and (node.is_stale or is_state_old(state, now_ns)))
     if any(observer.capabilities.has_topics for observer in state.observers.values()):
         snapshot = CardValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
@@ -205,44 +218,27 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         yield CardValue("Version", report.status.value.version, is_old)
 
 
-def indices_text(node: NodeState, state: ClusterState, leader: str | None) -> tuple[str, str]:
-    """Return the commit index and the applied index of a node, given the id of the cluster's `leader`.
-
-    Reports have different ages, so the figures of an older one are shown as lower bounds if they would look wrong: a
-    leader behind its follower (Raft paper §5.3), or a follower that is further behind than its lag.
-    """
-    commit_index, led, sign = node.commit_index, state.nodes.get(leader or ""), ""
-    if commit_index is not None and led is node:
-        commit_index = max(other.commit_index or 0 for other in state.nodes.values() if other.term == node.term)
-        sign = "" if commit_index == node.commit_index else AT_LEAST
-    elif commit_index is not None and led is not None and node.lag is not None:
-        is_older = (led.reported_ns or 0) - (node.reported_ns or 0) > SAME_PERIOD_NS
-        sign = AT_LEAST if is_older and commit_index + node.lag < (led.commit_index or 0) else ""
-    return sign + count_text(commit_index), UNKNOWN if node.last_applied is None else sign + count_text(
-        node.last_applied
-    )
-
-
 def uptime_value(node: NodeState, state: ClusterState, now_ns: EpochNs, *, is_old: bool) -> CardValue:
-    """Return the uptime of a node, which counts on from the last report unless that is old.
+    """Return the uptime of a node, which counts on from the last report unless that is overdue.
 
     Args:
         node: The node. Its uptime is shown as unknown if it is stopped.
         state: Supplies the last report of the node's gateway.
         now_ns: The time to count up to.
-        is_old: The node's reports are known to be stale.
+        is_old: The node's reports are stale. It may be dead, so it has no uptime.
     """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
     reported, member = observer.report.uptime, state.health.members.get(node.id) or MemberHealth(node.id)
     # `node.uptime_ns` can still be from the report before, and would not fit `reported.at_ns`.
     uptime_ns = None if reported is None or node.uptime_ns is None else reported.value.current_ns
-    if reported is None or uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
+    if is_old or reported is None or uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
         return CardValue("Uptime", UNKNOWN)
     # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
     is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes
-    is_old = is_old or (not is_pushed and now_ns - reported.at_ns > _UPTIME_VALID_NS)
-    elapsed_ns = 0 if is_old else max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
-    return CardValue("Uptime", rough_age_text(uptime_ns + elapsed_ns), is_old)
+    if not is_pushed and now_ns - reported.at_ns > _UPTIME_VALID_NS:
+        return CardValue("Uptime", rough_age_text(uptime_ns), is_old=True)
+    elapsed_ns = max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
+    return CardValue("Uptime", rough_age_text(uptime_ns + elapsed_ns))
 
 
 def _snapshot_text(observer: ObserverState, now_ns: int) -> str:

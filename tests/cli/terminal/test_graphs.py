@@ -67,4 +67,4 @@ def test_neither_commits_nor_the_term_have_a_graph_of_their_own() -> None:
     guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
     guide.run(60)
     graphs = member_graphs(ViewReader(PlayedMonitor(guide.observations)).take(), 300)
-    assert [graph.title for graph in graphs] == ["Latency of append_entries"]
+    assert [graph.title for graph in graphs] == ["Latency of append_entries from node1"]

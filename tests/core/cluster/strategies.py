@@ -5,7 +5,8 @@ import json
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.sampling import add_samples
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
@@ -124,7 +125,7 @@ def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
     for observation in recording:
         before = state
         state, more = fold(before, observation)
-        book.add(before, state, observation)
+        add_samples(book, before, state, observation)
         events += more
         if observation.kind is Kind.FRAME:
             assert [event for event in more if not event.is_derived] == [more[0]]

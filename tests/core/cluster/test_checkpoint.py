@@ -14,10 +14,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.history.series import (
+from helios_desktop.core.cluster.history.sampling import add_samples
+from helios_desktop.core.cluster.history.series import Series, SeriesKey
+from helios_desktop.core.cluster.history.series_store import (
     SamplesError,
-    Series,
-    SeriesKey,
     SeriesStore,
     Versions,
     new_samples,
@@ -57,7 +57,7 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
     for number, observation in enumerate(seen(capture)):
         before = state
         state, _ = fold(before, observation)
-        book.add(before, state, observation)
+        add_samples(book, before, state, observation)
         if number % 4 == 0:
             parts.append(new_samples(book, kept))
             kept = versions(book)

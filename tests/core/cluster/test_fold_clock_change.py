@@ -6,7 +6,8 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.sampling import add_samples
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.clock import shifted
@@ -22,7 +23,7 @@ def fold_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore]:
         before = state
         dated = replace(observation, received_ns=observation.received_ns + by_ns)
         state, _events = fold(before, dated)
-        book.add(before, state, dated)
+        add_samples(book, before, state, dated)
     return state, book
 
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
-from helios_desktop.core.cluster.history.series import MAX_SERIES
+from helios_desktop.core.cluster.history.series_store import MAX_SERIES
 from helios_desktop.core.model.messages import (
     MAX_LABELS,
     MAX_MEMBERS,

@@ -7,6 +7,7 @@ import pytest
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
+from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.change_text import change_sentence
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.polling import messages_to_poll
@@ -54,20 +55,20 @@ def test_error_is_an_event_and_changes_nothing() -> None:
 def test_latency_is_valid_until_the_next_message() -> None:
     guide = Guide()
     guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    first_s = guide.now_ns / NS
     guide.run(60)
-    replaced_s = guide.now_ns / NS
     vote = {"count": 2, "avg_value_ms": 7, "min_value_ms": 6, "max_value_ms": 8}
     guide.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote}})
     guide.run(60)
     expected: list[tuple[str, Stat, float, float]] = [
-        ("append_entries", "avg", 2.5, replaced_s),
-        ("append_entries", "min", 1, replaced_s),
-        ("append_entries", "max", 10, replaced_s),
-        ("request_vote", "avg", 7, guide.now_ns / NS),
+        ("append_entries", "avg", 2.5, first_s),
+        ("append_entries", "min", 1, first_s),
+        ("append_entries", "max", 10, first_s),
+        ("request_vote", "avg", 7, first_s + 60),
     ]
     for rpc, stat, value_ms, last_s in expected:
         series = guide.latency(rpc, stat)
-        assert (set(series.values), series.last_s) == ({value_ms}, last_s)
+        assert (series.values.tolist(), series.last_s, series.is_lasting) == ([value_ms], last_s, True)
         assert not len(series.breaks_s)
 
 
@@ -88,7 +89,9 @@ def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], N
     ended_s = guide.now_ns / NS
     end(guide)
     guide.run(60)
-    assert {key.kind for key, series in guide.series.items() if series.last_s <= ended_s} == {*kinds.split(), "held"}
+    states = guide.series.of_kinds("gauge", "rpc_range")
+    assert all(value_at(series, ended_s - 1) for _key, series in states)
+    assert {key.kind for key, series in states if not value_at(series, ended_s + 10)} == set(kinds.split())
 
 
 def test_metric_that_later_messages_lack_keeps_its_time_and_is_not_continued() -> None:
@@ -116,7 +119,7 @@ def test_histogram_with_only_count_and_sum_has_the_mean_between_two_messages(is_
             GATEWAY, "custom_metrics", {"wait": {"type": "histogram"} | ({"value": totals} if is_nested else totals)}
         )
         guide.run(5)
-    assert [list(series.values) for key, series in guide.series.items() if key.kind == "mean"] == [[0.1, 0.5, 3]]
+    assert [list(series.values) for key, series in guide.series.items() if key.kind == "mean"] == [[0.5]]
     assert not guide.state.not_understood_text
 
 
@@ -211,13 +214,13 @@ def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
 
 
 @pytest.mark.parametrize("deletion", [None, {}, {"request_count": None}])
-def test_metric_is_deleted(deletion: object) -> None:
+def test_null_deletes_a_metric_and_empty_data_deletes_none(deletion: object) -> None:
     guide = Guide()
     guide.frame(GATEWAY, "custom_metrics", EXAMPLES["custom_metrics"])
     assert types(guide.frame(GATEWAY, "custom_metrics", deletion)) == ["custom_metrics"]
     metrics = guide.observer(GATEWAY).report.metrics
     assert metrics is not None
-    assert not metrics.value.metrics
+    assert list(metrics.value.metrics) == ([] if deletion else ["request_count"])
 
 
 def test_topics_that_stay_silent_are_not_requested_over_rest() -> None:
@@ -230,7 +233,7 @@ def test_messages_before_the_first_status_are_drawn() -> None:
     driver = FoldDriver(GATEWAY)
     for message_type in ("latency", "custom_metrics"):
         driver.frame(GATEWAY, message_type, EXAMPLES[message_type])
-    assert {key.name for key in driver.series.keys()} == {"append_entries", "request_count"}  # noqa: SIM118 - no mapping
+    assert {key.name for key in driver.series.keys()} > {"append_entries", "request_count"}  # noqa: SIM118 - no mapping
 
 
 def test_commit_rate_continues_after_the_node_steps_down() -> None:

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
+from helios_desktop.core.cluster.history.series import Series, SeriesKey
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import (
     BlindSpan,
@@ -178,7 +179,7 @@ def test_worst_measurements_name_their_members() -> None:
         store.put(key, series)
     curves = [Curves(SPAN, [key]) for key in ("latency", keys["Keys"], *(keys[title] for title in measured))]
     for graph in curves:
-        graph.add(store)
+        graph.add(store, graph.span[1])
     found = checked(STATE, curves)
     assert [(row.title, row.worst.split()[0], row.word, row.member) for row in found.measured] == [
         ("WAL fsync p99", "≈300", "peak", "b"),

@@ -9,7 +9,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
+from helios_desktop.core.cluster.history.series import Series, SeriesKey
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_graphs import (
     COLUMNS,
@@ -118,7 +119,7 @@ def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
     for time_s, value in (10, 30), (25, 20), (32, 14), (80, 5):
         series.append(time_s, value, origin="", is_after_gap=False)
     store.put(SeriesKey("commit_rate", "", "value", ""), series)
-    curves.add(store)
+    curves.add(store, curves.span[1])
     drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (20 * NS, 30 * NS))
     assert drawn.extreme.split() == ["14", "/s"]
 
@@ -130,7 +131,7 @@ def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
     guide.run(60)
     span = guide.observations[0].received_ns, guide.now_ns
     curves = Curves(span, ["latency"])
-    curves.add(guide.series)
+    curves.add(guide.series, curves.span[1])
     drawn = [graph(*found, span, {}, None) for found in curves.graphs(guide.state)]
     assert [(shown.title, shown.extreme.split()[0]) for shown in drawn] == [
         ("Latency of append_entries", "2.5"),
@@ -176,14 +177,14 @@ def store_of(time_s: float, *keys: SeriesKey) -> SeriesStore:
 def test_lines_are_limited_in_number_and_end_with_their_run() -> None:
     curves, keys = Curves(SPAN, ["lag"]), [SeriesKey("lag", f"n{number}", "value") for number in range(MAX_CURVES + 1)]
     for time_s in 10, 11, 12, 13:
-        curves.add(store_of(time_s, *keys), is_new_run=time_s == 12)
+        curves.add(store_of(time_s, *keys), curves.span[1], is_new_run=time_s == 12)
     ((_shown, lines),) = curves.graphs(ClusterState())
     assert [drawn.path(float).count("M") for _line, drawn in lines] == [2] * MAX_CURVES
 
 
 def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
     curves = Curves(SPAN, ["latency"])
-    curves.add(store_of(10, SeriesKey("rpc_range", "append_entries", "max")))
+    curves.add(store_of(10, SeriesKey("rpc_range", "append_entries", "max")), curves.span[1])
     drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
     assert ([line.name for line in drawn.lines], drawn.extreme) == (["max"], "")
 
@@ -212,7 +213,7 @@ def test_totals_are_drawn_as_the_mean_in_the_colour_of_each_sender() -> None:
     guide, colours = server_with_totals(), member_colours(["a", "b"])
     span = guide.observations[0].received_ns, guide.now_ns
     curves = Curves(span, ["latency"])
-    curves.add(guide.series)
+    curves.add(guide.series, curves.span[1])
     senders = (0, "a"), (sum(span) / 2 / NS, "b")
     drawn = graph(*next(curves.graphs(guide.state)), span, colours, None, senders=senders)
     assert [(line.name, line.colour) for line in drawn.lines] == [
@@ -245,7 +246,7 @@ def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_li
         for time_s, value in enumerate(values, 1):
             series.append(time_s, value, origin="", is_after_gap=False)
         store.put(SeriesKey("measured", "wal_fsync", "value", node), series)
-    curves.add(store)
+    curves.add(store, curves.span[1])
     drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
     assert re.findall(r"[\d.]+", f"{drawn.extreme} {drawn.usual}") == [str(peak_ms), "8"]
     assert (drawn.threshold is not None) is has_limit

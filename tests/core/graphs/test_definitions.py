@@ -18,7 +18,9 @@ from tests.support.fakes import FakeCluster
 from tests.support.fold_driver import FoldDriver, three_live
 
 
-@pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "held", "messages"}))
+@pytest.mark.parametrize(
+    "kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "sender", "held", "messages"})
+)
 def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
     live = FakeCluster()
     live.go_live()
@@ -67,7 +69,7 @@ def test_each_choice_of_latency_has_its_title_and_lines() -> None:
     assert [graph.title for graph in graphs if math.isfinite(graph.threshold)] == ["Latency p50"]
     assert [graph.caption.startswith("between two messages") for graph in graphs[4:]] == [True, False, False]
     assert [line.is_drawn for line in graphs[4].lines(keys, state)] == [True, True, False]
-    assert graphs[-1].lines(keys, state)[0].sender == "the leader"
+    assert graphs[-1].lines(keys, state)[0].has_sender
     assert [line.member for line in graphs[1].lines(keys, state)] == ["b", "b"]
 
 

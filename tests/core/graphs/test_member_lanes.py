@@ -2,14 +2,12 @@
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_at, leadership_intervals
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan
-from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes, senders_of
+from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
-from tests.support.fold_driver import FoldDriver, three_live
-from tests.support.guide_messages import Guide
+from tests.support.fold_driver import three_live
 from tests.support.incidents import incident_of
 
 
@@ -71,23 +69,6 @@ def test_three_elections_in_quick_succession_are_a_crowd() -> None:
     assert crowded_elections(leads, 10) == [Elections(100, 110, 3)]
 
 
-def test_sender_of_a_latency_is_the_only_watched_node_or_the_leader() -> None:
-    def leads(*nodes: str | None) -> list[LeadershipInterval]:
-        return [LeadershipInterval(node, 1, at_s * NS, (at_s + 1) * NS) for at_s, node in enumerate(nodes, 1)]
-
-    driver = three_live()
-    driver.beat()
-    state, flapping = driver.state, ["node1", "node2"] * 15
-    assert senders_of(leads("node2", None, "node2", "node3", "unwatched"), state) == [
-        (0, "node2"),
-        (4, "node3"),
-        (5, ""),
-    ]
-    assert senders_of(leads("node2"), Guide().state) == [(0, "node1")]
-    assert len(senders_of(leads(*flapping), state)) == 30
-    assert senders_of(leads(*flapping, "node3"), state) == senders_of([], state) == [(0, "")]
-
-
 def test_leadership_at_a_time_is_that_of_the_lane() -> None:
     spans = tuple(LeadershipSpan(leader=f"n{at}", term=at, since_ns=at, until_ns=at + 8) for at in (10, 20, 30, 40))
     outages = tuple(Outage((at + 3, at + 4), at + 6, at + 10, is_leaderless=True) for at in (10, 20, 40))
@@ -98,9 +79,3 @@ def test_leadership_at_a_time_is_that_of_the_lane() -> None:
             found = leadership_at(state, at_ns)
             assert found is not None
             assert (found.leader, found.is_known, found.outage) == (lead.leader, lead.is_known, lead.outage)
-
-
-def test_sender_of_a_latency_is_unknown_until_the_gateway_names_its_node() -> None:
-    driver = FoldDriver()
-    driver.live("gateway")
-    assert senders_of([], driver.state) == [(0, "")]

@@ -14,7 +14,8 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
-from helios_desktop.core.cluster.history.series import SeriesKey, Versions, new_samples, versions
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series_store import Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.graph_table import graph_table

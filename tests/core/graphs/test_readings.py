@@ -64,7 +64,7 @@ def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | Non
     ("definition", "visible", "expected"),
     [
         (LAG, data(SPIKE, FLAT), "4, on node2 [node2]"),
-        (LAG, data(FLAT, FLAT), "4, on all nodes [node1]"),
+        (LAG, data(FLAT, FLAT), "4, on all followers [node1]"),
         (LAG, data("7 7", FLAT), "4, on node2 [node2]"),
         (LAG, data(SPIKE, FLAT, node="node1"), "2 [node1]"),
         (LAG, data(SPIKE, node="node3"), "No data about node3 []"),
@@ -88,9 +88,9 @@ def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | Non
         (LAG, data(SPIKE, FLAT, pointed_ns=131 * NS), "9, on node1 [node1 high]"),
         (LAG, data(SPIKE, pointed_ns=131 * NS, now_ns=110 * NS), "9 [node1 high]"),
         (LAG, data(SPIKE, pointed_ns=190 * NS), "2 [node1]"),
-        (LAG, data("1 2", pointed_ns=112 * NS), "2 [node1]"),
-        (LAG, data("1 2", pointed_ns=113 * NS), "no data []"),
-        (RARE, data("1 2", pointed_ns=113 * NS), "no data []"),
+        (LAG, data("1 2", pointed_ns=120 * NS), "2 [node1]"),
+        (LAG, data("1 2", pointed_ns=121 * NS), "no data []"),
+        (RARE, data("1 2", pointed_ns=121 * NS), "no data []"),
         # The subscription.
         (LAG, data(state=off((120, None))), "Off [old]"),
         (LAG, data(FLAT, state=off((120, 140))), "4 [node1]"),
@@ -175,14 +175,14 @@ def test_subscription_is_off_no_longer_than_its_run() -> None:
     ("definition", "visible", "expected"),
     [
         (LAG, data(SPIKE, FLAT), "4|on node2"),
-        (LAG, data(FLAT, FLAT), "4|on all nodes"),
+        (LAG, data(FLAT, FLAT), "4|on all followers"),
         (LAG, data(SPIKE, now_ns=131 * NS), "9|"),
         (LAG, data(SPIKE, now_ns=300 * NS), "2|"),
         (LAG, data("7 7", "1 2 3"), "3|50 s old"),
         (LAG, data("4 " * 12, blind_ns=156 * NS), "4|5 s old"),
         (LAG, data(FLAT, state=off((120, None))), "|"),
         (LAG, data(), "|"),
-        (RARE, data("1 2"), "2|last"),
+        (RARE, data("1 2"), "2|55 s old"),
         (None, data(SPIKE, FLAT, kind="gauge"), "4|on node2"),
         (None, data("12345 " * 13, "12345 " * 13, kind="gauge"), "12 345|"),
         (None, data("2e6 " * 13, kind="gauge"), "2 M|"),
@@ -199,9 +199,8 @@ def test_value_in_the_list_of_graphs(definition: GraphDefinition | None, visible
 @pytest.mark.parametrize(
     ("visible", "expected"),
     [
-        (data("- 1 3 1", "- 2 2"), "." * 5 + "2" * 5 + "3" * 5 + "2" * 16 + "1" * 5),
-        (data("1 2 3", now_ns=107 * NS), "11111222"),
-        (data("1 2", scale=TimeScale(122 * NS, 182 * NS, 60)), "2222"),
+        (data("- 1 3 1", "- 2 2"), "." * 5 + "2" * 5 + "3" * 5 + "2" * 11 + "1" * 5),
+        (data("1 2", scale=TimeScale(117 * NS, 177 * NS, 60)), "2222"),
     ],
 )
 def test_sparkline_has_the_highest_value_while_it_is_current(visible: VisibleData, expected: str) -> None:

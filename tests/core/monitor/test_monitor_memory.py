@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.cluster.history.series import SeriesKey, restore_series
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series_store import restore_series
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.chunk import inflate

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.history.event_log import EventLog
-from helios_desktop.core.cluster.history.series import new_samples
+from helios_desktop.core.cluster.history.series_store import new_samples
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.cluster import checkpoint
 from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.cluster.history.series import new_samples, restore_series
+from helios_desktop.core.cluster.history.series_store import new_samples, restore_series
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary

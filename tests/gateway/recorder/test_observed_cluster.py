@@ -18,7 +18,7 @@ from helios_desktop.cli.commands.fetch import FetchOptions, fetch
 from helios_desktop.cli.overview import show_overview
 from helios_desktop.core.alerts.channels import Notification
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.history.series import new_samples
+from helios_desktop.core.cluster.history.series_store import new_samples
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import ClusterConfig

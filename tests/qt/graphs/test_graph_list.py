@@ -14,6 +14,7 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, place
+from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.recordings import go_on
 from tests.support.waiting import until
@@ -68,14 +69,14 @@ def in_view(window: MainWindow) -> list[str]:
 async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: MainWindow, live: FakeCluster) -> None:
     assert text(window, "requests") == "requests, 540, +27 /s, add graph"
     assert text(window, "sessions") == "sessions, 2, on node3, add graph"
-    live.now_s += 60
+    go_on(live, 60)
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
-    assert text(window, "requests") == "requests, 540, 1 min old, add graph"
-    window.panels.charts.range.select(live.now_s - 120, live.now_s)
-    live.now_s += 3_600
+    assert text(window, "requests") == "requests, 540, unchanged for 1 min, add graph"
+    live.wait(60)
+    window.panels.charts.redraw()
     QApplication.sendPostedEvents()
-    assert text(window, "requests") == "requests, 540, 1 h old, add graph"
+    assert text(window, "requests") == "requests, 540, 2 min old, add graph"
 
 
 async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(
@@ -189,6 +190,7 @@ def listed(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> GraphList:
     """Return a list in a window of its own, which is not shown yet."""
     show(panel.view, live.monitor)
     made = GraphList(panel)
+    made.setParent(None)
     qtbot.addWidget(made)
     made.resize(500, 300)
     return made
@@ -216,7 +218,7 @@ def test_list_is_used_by_keyboard_and_dims_old_values(listed: GraphList, panel: 
         assert drawn(panel).shown.has("metric:gauge:sessions") == (action == "remove")
         assert f"Click to {action} its graph." in listed.currentIndex().data(Qt.ItemDataRole.ToolTipRole)
     listed.hide()
-    live.now_s += 60
+    live.wait(60)
     panel.refresh()
     listed.show()
     assert listed.currentIndex().siblingAtColumn(2).data(Qt.ItemDataRole.ForegroundRole).color() == theme.text_tertiary
@@ -279,3 +281,28 @@ def test_only_graphs_with_data_are_offered(listed: GraphList, panel: GraphsPanel
         show(panel.view, cluster.monitor)
         drawn(panel)
         assert [graph.title for graph in listed.rows] == ["More graphs", *titles]
+
+
+async def test_filter_finds_a_metric_without_a_history_and_a_click_draws_it(
+    window: MainWindow, recorded: FakeCluster
+) -> None:
+    for backlog in (7, 900):
+        table = {f"gauge_{number}": {"type": "gauge", "value": 1} for number in range(199)}
+        recorded.frame("node3", "custom_metrics", table | {"backlog": {"type": "gauge", "value": backlog}})
+        go_on(recorded, 10, leader="node2", term=5, nodes=("node2", "node3"))
+    window.resize(1440, 900)
+    show(window.view, recorded.monitor)
+    charts, listed = drawn(window.panels.charts), window.panels.graph_list
+
+    def texts() -> list[tuple[str, str]]:
+        drawn(charts)
+        return [(row.title, item.text(2)) for row, item in listed.rows.items()]
+
+    user.fill(listed.filter, "BACK")
+    assert texts() == [("Custom metrics  ·  History for 64 of 200", ""), ("backlog", "900")]
+    window.view.navigator.select_time(recorded.now_ns - 15 * NS)
+    await arrived(window)
+    assert texts()[1] == ("backlog", "7")
+    window.view.navigator.go_live()
+    user.click_row(listed, listed.model().index(1, 0))
+    assert drawn(charts).graphs[-1].current == {"node3": 900}

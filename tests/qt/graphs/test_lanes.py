@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from PySide6.QtGui import QImage
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan, assess
 from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.lanes import Part

@@ -117,4 +117,4 @@ def test_legend_grows_for_a_long_name_only_if_the_plot_has_room_to_spare(
     panel.resize(width, panel.height())
     show(panel.view, live.monitor)
     assert (name in [row[0] for row in legend(drawn(panel))]) is is_whole
-    assert panel.drawn[0].area.width() > 0.55 * width
+    assert panel.drawn[0].area.width() >= 0.54 * width

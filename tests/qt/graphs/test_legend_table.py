@@ -105,7 +105,9 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
 def test_only_line_is_plain_and_its_values_open_their_samples(
     table: LegendTable, sender: str | None, title: str
 ) -> None:
-    placed, opened = graph_of([line("a")._replace(sender=sender)], [7]), list[object]()
+    placed, opened = graph_of([line("a")._replace(has_sender=bool(sender))], [7]), list[object]()
+    placed.graph.sender = sender or ""
+    table.isolated.connect(opened.append)
     table.sample_opened.connect(lambda _graph, _line, sample: opened.append(sample))
     table.show_rows(placed, PLACE, "now", None, has_titles=False)
     assert table.model().headerData(0, Qt.Orientation.Horizontal) == title
@@ -113,7 +115,6 @@ def test_only_line_is_plain_and_its_values_open_their_samples(
     assert not cells(table, lambda item: is_bold(item) or item.font().underline())
     for column in range(4):
         user.click_row(table, table.model().index(0, column))
-        assert placed.graph.isolated is None
     placed.graph.read(SCALE.at(100))  # before the first sample
     user.click_row(table, table.model().index(0, 1))
     assert opened == [(1_000, 1), (995, 7)]

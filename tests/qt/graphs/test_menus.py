@@ -8,8 +8,9 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, run
+from tests.qt.graphs.driver import drawn, graph, labels, run
 from tests.support.fakes import START_S, FakeCluster, show
 
 
@@ -40,7 +41,8 @@ def context_menu(panel: GraphsPanel, number: int) -> QMenu:
 @pytest.mark.usefixtures("actions")
 def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -> None:
     enlarge, both = "Enlarge (Esc to go back)", ["Commits", "Latency p99"]
-    always = ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…", "Time range from … to …"]
+    always = ["", "Automatic scale", "Linear scale", "Logarithmic scale", "Threshold…"]
+    always += ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…", "Time range from … to …"]
     for number, offered, choice, expected in (
         (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Move down", both),
         (1, [enlarge, "Move up", "(Move down)", "Remove graph"], "Enlarge", ["Latency p99"]),
@@ -91,3 +93,27 @@ def test_menu_of_more_graphs_names_the_time_of_past_values(panel: GraphsPanel) -
     user.choose_in(menu, "Lag")
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
     assert (titles(panel), panel.findChildren(QMenu)) == (["Latency p99", "Lag"], [])
+
+
+def test_scale_is_chosen_in_the_menu(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
+    run(live, 10)
+    show(panel.view, live.monitor)
+    for title, is_log in (("Logarithmic", True), ("Linear", False), ("Automatic", True)):
+        user.choose_in(actions.menu(graph(panel)), title)
+        assert graph(panel).axis.is_log is is_log
+        run(live, 1, p99_ms=900)
+
+
+def test_own_threshold_belongs_to_its_cluster(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
+    run(live, 10)
+    show(panel.view, live.monitor)
+    user.choose_in(actions.menu(graph(panel)), "Threshold")
+    (dialog,) = panel.findChildren(ThresholdDialog)
+    user.fill(dialog.value, "3,5\r")
+    assert (graph(panel).reading.is_high, "slow above 3.5\xa0ms" in labels(panel)) == (True, True)
+    show(panel.view, FakeCluster(name="Other").monitor)
+    assert not graph(panel).definition.is_own_threshold
+    show(panel.view, live.monitor)
+    user.choose_in(actions.menu(graph(panel)), "Threshold")
+    user.click(panel.findChildren(ThresholdDialog)[-1].remove)
+    assert not graph(panel).reading.is_high

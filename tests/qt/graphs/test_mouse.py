@@ -149,13 +149,10 @@ def test_tool_tip_names_a_fault_for_as_long_as_it_lasts(panel: GraphsPanel) -> N
     assert tip(panel, place(panel, START_S - 15)) == "No data"
 
 
-@pytest.mark.parametrize(
-    ("clicked_s", "selected_s"), [(19.3, 19), (20.3, 20.3), (23.3, 23)], ids=["before", "inside", "after"]
-)
-def test_click_snaps_to_a_sample_but_not_out_of_a_fault(
+@pytest.mark.parametrize(("clicked_s", "selected_s"), [(19.045, 19), (20.3, 20.3)])
+def test_click_snaps_to_a_sample_only_within_a_few_pixels(
     panel: GraphsPanel, clicked_s: float, selected_s: float
 ) -> None:
-    panel.show_rows((), [fault_row("stopped", 20.1, 22)])
     panel.range.select(START_S + 15, START_S + 25)
     user.click(panel, place(drawn(panel), START_S + clicked_s))
     assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(selected_s, abs=0.03)

@@ -14,7 +14,7 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QApplication, QFileDialog, QMessageBox
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.overview import graph_overview

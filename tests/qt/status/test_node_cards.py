@@ -213,22 +213,6 @@ def test_cards_share_a_row_while_they_can_be_read(
     assert len({card.y() for card in nodes.cards.values()}) == rows
 
 
-def test_sign_of_a_lower_bound_pushes_no_value_off_the_cards(
-    nodes: NodeCards, view: ViewContext, live: FakeCluster
-) -> None:
-    def count_texts(width: int) -> int:
-        nodes.resize(width, 80)
-        return len(texts_on(nodes.cards["node1"]))
-
-    show(view, live.monitor)
-    widths = range(700, 1_300, 50)
-    before = list(map(count_texts, widths))
-    live.status("node2", commit=104_222)
-    live.wait(1)
-    assert list(map(count_texts, widths)) == before
-    assert "≥" in nodes.cards["node1"].card.text
-
-
 def test_long_name_is_whole_if_there_is_room(nodes: NodeCards, view: ViewContext) -> None:
     show(view, Ring(names=("amsterdam-primary", "berlin", "cork")).fake.monitor)
     nodes.refresh()

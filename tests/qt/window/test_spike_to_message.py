@@ -120,7 +120,7 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
 async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWindow) -> None:
     charts, tables = window.panels.charts, list[str]()
     window.panels.graph_actions._with_table(graph(charts), ",", lambda make: tables.append(make()))
-    assert "avg from node1 to all its peers (ms)" in tables[0]
+    assert [line.rpartition(",")[2] for line in tables[0].splitlines()[:2]] == ["Sent by", "node1"]
     delegate = charts.labels.rpc_menu.itemDelegate()
     assert isinstance(delegate, QStyledItemDelegate)
     assert delegate.displayText("request_vote", QLocale()).split() == ["request_vote", "peak", "77", "ms"]

@@ -107,8 +107,9 @@ def test_each_value_gets_old_when_its_own_report_is_overdue(state: ClusterState)
     card = follower(silent, later_s=3)
     assert (card.note, old_labels(card)) == (
         "last status 3\xa0s ago",
-        ["Term", "Commit", "Applied", "Uptime", "Last snapshot"],
+        ["Term", "Commit", "Applied", "Last snapshot"],
     )
+    assert CardValue("Uptime", UNKNOWN) in card.values
     off = replace(silent, off_spans=(Gap("", "topic_off", 1, topic=Topic.STATUS),))
     assert (follower(off).note, old_labels(follower(off))) == ("", [])
     stopped = follower(off, replace(pushed, report=replace(pushed.report, stopped=state.last_tick)))
@@ -157,28 +158,10 @@ def test_each_member_has_its_own_state_and_finding() -> None:
     ]
 
 
-def test_leader_is_never_shown_behind_its_follower(live: FakeCluster) -> None:
-    for node, sign in ("node2", "≥ "), ("node1", ""):
-        live.wait(1)
-        live.status(node, commit=104_300)
-        assert " ".join(values_of(live)["Commit"].text.split()) == f"{sign}104 300"
-
-
-@pytest.mark.parametrize(
-    ("later_s", "commit", "sign"),
-    [(3, 104_300, "≥ "), (3, 104_221, ""), (0.1, 104_300, "")],
-    ids=["older report", "idle cluster", "same period"],
-)
-def test_follower_has_a_lower_bound_only_if_its_older_report_would_look_like_lag(
-    live: FakeCluster, later_s: float, commit: int, sign: str
-) -> None:
-    live.now_s += later_s
-    live.status("node1", commit=commit)
-    live.tick()
-    state = live.monitor.state
-    caught_up = replace(state, nodes={**state.nodes, "node2": replace(state.nodes["node2"], lag=0)})
-    shown = {value.label: " ".join(value.text.split()) for value in follower(caught_up).values}
-    assert shown["Commit"] == shown["Applied"] == f"{sign}104 221"
+def test_leader_keeps_its_own_index_beside_a_later_report_of_a_follower(live: FakeCluster) -> None:
+    live.wait(1)
+    live.status("node2", commit=104_300)
+    assert " ".join(values_of(live)["Commit"].text.split()) == "104 221"
 
 
 def test_member_without_a_commit_index_does_not_change_that_of_the_leader(live: FakeCluster) -> None:

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.history.series import SeriesStore
+from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.cluster.incidents.rows import open_rows
 from helios_desktop.core.cluster.state import ClusterState

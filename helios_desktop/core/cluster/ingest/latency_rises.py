@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.ingest.counter_samples import present_latency
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.ingest.present_values import present_latency
 from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
 from helios_desktop.core.model.observation import Observation

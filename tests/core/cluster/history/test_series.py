@@ -9,19 +9,11 @@ import numpy as np
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import (
-    ALL_RPCS,
-    CAPACITY,
-    MAX_METRICS,
-    Series,
-    SeriesKey,
-    SeriesStore,
-    SeriesTail,
-    new_samples,
-    restore_series,
-    split_samples,
-)
+from helios_desktop.core.cluster.history.metric_history import MAX_NAMES
+from helios_desktop.core.cluster.history.series import ALL_RPCS, CAPACITY, Series, SeriesKey, SeriesTail
+from helios_desktop.core.cluster.history.series_store import SeriesStore, new_samples, restore_series, split_samples
 from helios_desktop.core.cluster.history.trends import longest_gap_s
+from helios_desktop.core.graphs.samples import growth
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
@@ -304,9 +296,7 @@ def test_term_series_rises_with_its_message() -> None:
     driver.wait(5)
     series = driver.series.get(SeriesKey("term", "", "value"))
     assert series is not None
-    assert [(at - START_S, term) for at, term in zip(series.times_s, series.values, strict=True)] == [
-        (0, 1), (1, 1), (5, 1), (7, 2), (10, 2),
-    ]  # fmt: skip
+    assert [(at - START_S, term) for at, term in zip(series.times_s, series.values, strict=True)] == [(0, 1), (7, 2)]
 
 
 def test_merged_series_have_a_break_at_a_blind_span() -> None:
@@ -319,7 +309,7 @@ def test_merged_series_have_a_break_at_a_blind_span() -> None:
     driver.live("node1", "node2", "node3")
     driver.beat(commit=120)
     driver.wait(3)
-    assert breaks(driver.series.get(SeriesKey("term", "", "value"))) == [10]
+    assert breaks(driver.series.get(SeriesKey("term", "", "value"))) == [7]
 
 
 def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() -> None:
@@ -335,7 +325,7 @@ def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() 
     assert restore_series([msgspec.msgpack.encode(stored)]).keys() == [replace(node2, rpc=ALL_RPCS), node3]
 
 
-def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change_or_rest() -> None:
+def test_metrics_have_one_sample_per_message() -> None:
     driver = FoldDriver("node1")
     for count in (100, 150):
         driver.wait(1)
@@ -348,9 +338,9 @@ def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change
     driver.wait(5)
     requests = driver.series.get(SeriesKey("counter", "requests", "value", "node1"))
     assert requests is not None
-    assert requests.values.tolist() == [100, 150, 150]
-    assert [at - START_S for at in requests.times_s] == [1, 6, 14]
-    assert values(driver, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7, 7]
+    assert requests.values.tolist() == [100, 150]
+    assert [at - START_S for at in requests.times_s] == [1, 6]
+    assert values(driver, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7]
 
 
 def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
@@ -370,10 +360,10 @@ def test_number_of_metric_series_is_limited() -> None:
     driver = FoldDriver("node1")
     driver.status("node1")
     driver.wait(4)
-    reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_METRICS + 9)}
+    reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_NAMES + 9)}
     driver.frame("node1", "custom_metrics", reported)
     driver.wait(1)
-    assert sum(key.kind == "gauge" for key in driver.series.keys()) == MAX_METRICS  # noqa: SIM118 - no mapping
+    assert sum(key.kind == "gauge" for key in driver.series.keys()) == MAX_NAMES  # noqa: SIM118 - no mapping
 
 
 def test_counter_has_no_peak_when_its_node_is_back() -> None:
@@ -386,7 +376,7 @@ def test_counter_has_no_peak_when_its_node_is_back() -> None:
     observed = driver.series.get(SeriesKey("counter", "seconds", "value", "node1"))
     assert observed is not None
     assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
-    assert observed.breaks_s.tolist() == [observed.times_s[-2]]
+    assert growth(observed).values.tolist() == [20, 20, 20]
 
 
 def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:

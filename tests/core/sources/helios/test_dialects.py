@@ -432,7 +432,7 @@ def test_reason_without_a_time_has_no_event(reported: dict[str, Any], at_ns: int
     [
         ({"req": COUNTER}, CustomMetrics({"req": Metric("counter", 7)})),
         ({"req": COUNTER, "bad": 5}, CustomMetrics({"req": Metric("counter", 7)})),
-        ({}, CustomMetrics({}, is_complete=True)),
+        ({}, CustomMetrics({})),
         ({"metrics": COUNTER}, CustomMetrics({"metrics": Metric("counter", 7)})),
         (
             {"metrics": COUNTER, "total_metrics": COUNTER, "bad": 5},

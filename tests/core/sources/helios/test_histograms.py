@@ -38,11 +38,14 @@ def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
     cluster.open()
     fake, metric = cluster.fake, {"name": "put_s", "type": "histogram", "value": 2}
     name = next(iter(fake.monitor.state.observers))
+    cluster.run(30)
+    fake.frame(name, "custom_metrics", {"put_s": metric})
+    assert CustomMetrics in messages_to_poll(fake.monitor.state, fake.monitor.state.observers[name], fake.now_ns)
     for observations in ([0.25, 1.5], [2]):
-        cluster.run(30)
-        fake.frame(name, "custom_metrics", {"put_s": metric})
+        for _period in range(6):  # a server that has the metric lists it in each status
+            fake.wait(5)
+            fake.frame(name, "custom_metrics", {"put_s": metric})
         observer = fake.monitor.state.observers[name]
-        assert CustomMetrics in messages_to_poll(fake.monitor.state, observer, fake.now_ns)
         assert histograms_of(observer) == ("put_s",)
         text = json.dumps(metric | {"observations": observations})
         fake.see(Observation(name, 1, fake.now_ns, Kind.REST, text, f"{HISTOGRAM_SOURCE}put_s", 200))

@@ -1,0 +1,311 @@
+"""Which samples each observation adds to the graphs, and which values it ends."""
+
+import math
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.history.metric_history import follow_metrics
+from helios_desktop.core.cluster.history.series import (
+    ALL_RPCS,
+    MIN_VALID_S,
+    ROUND_TRIP_VALID_S,
+    VALID_INTERVALS,
+    SeriesKey,
+    SeriesKind,
+    Stat,
+    is_heartbeat,
+)
+from helios_desktop.core.cluster.history.series_store import SeriesStore, origin_of
+from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
+from helios_desktop.core.cluster.ingest.present_values import (
+    last_off_ns,
+    present_latency,
+)
+from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
+from helios_desktop.core.cluster.rules.catalog import GRAPHS
+from helios_desktop.core.cluster.state import ClusterState, CounterSample, IntervalMean, ObserverState
+from helios_desktop.core.model.messages import Latency, PeerLatency, Stats
+from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+
+_CATCH_UP_NS: Final = 300 * NS
+"""For this long, a node below a commit index that was reported is catching up. After a loss of data, it never will."""
+_REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "commit_rate", "measured")
+
+
+def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
+    """Append the graph samples that result from one observation. Call it for each observation, in order.
+
+    Args:
+        store: The series of the cluster.
+        before: The cluster's state before the observation was applied.
+        after: The state afterwards.
+        observation: The applied observation.
+    """
+    known, observer = before.observers.get(observation.observer), after.observers.get(observation.observer)
+    has_status = observer is not None and observer.report.status is not (known and known.report.status)
+    if after.term != before.term or (has_status and observer is _find_stand_in(after)):
+        _add_term(store, after, observation.received_ns)
+    if after.nodes is not before.nodes:
+        _add_lags(store, before, after)
+    for changed in after.observers.values() if observer is None or observation.kind is Kind.SENT else (observer,):
+        follow_metrics(store, before, after, changed)
+    _follow_ranges(store, before, after, observation)
+    if observer is None or observer.connection.is_catching_up:
+        return  # the gateway repeats old values after a reconnect
+    if known is not None and _is_reporting(known) and not _is_reporting(observer):
+        for _key, series in store.of_kinds(*_REGULAR):
+            if series.origin == origin_of(known):
+                series.end(after.now_ns / NS)
+    _add_reported(store, after, known, observer, observation)
+
+
+def _is_reporting(observer: ObserverState) -> bool:
+    return observer.connection.phase in CONNECTED and observer.report.stopped is None
+
+
+def _add_reported(
+    store: SeriesStore,
+    after: ClusterState,
+    known: ObserverState | None,
+    observer: ObserverState,
+    observation: Observation,
+) -> None:
+    """Add the samples of what is new in an observer's report. `known` is the observer before."""
+    last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
+    latency, status = observer.report.latency, observer.report.status
+    has_latency = latency is not None and latency is not last_latency
+    has_status = status is not None and status is not last_status
+    if known is not None and observer.report.measurements is not known.report.measurements:
+        _add_measured(store, after, observer, observation.received_ns)
+    if not (has_latency or has_status):
+        return
+    is_leader = observer.node is not None and observer.node == after.health.leader
+    if after.health.leader is None and health_without_status(after) is not None:
+        is_leader = observer.report.has_role(Role.LEADER)  # the view names none without statuses
+    key_observer = "" if is_leader else _follower_key_observer(after, observer)
+    if key_observer is None:
+        return
+    if latency is not None and has_latency:
+        previous = Latency() if last_latency is None else last_latency.value
+        valid_s = (
+            None
+            if last_latency is None
+            else _slow_valid_s(latency.at_ns - max(last_latency.at_ns, observer.connection.connected_ns))
+        )
+        _add_latency(store, after, observer, key_observer, (previous, latency.value), valid_s)
+    if has_status and known is not None and (is_leader or observer is _find_stand_in(after)):
+        _add_commit_rate(store, after, known, observer)
+
+
+def _add_latency(
+    store: SeriesStore,
+    state: ClusterState,
+    observer: ObserverState,
+    key_observer: str,
+    last: tuple[Latency, Latency],
+    valid_s: float | None,
+) -> None:
+    for kind, name, rpc, found in _new_statistics(*last):
+        if found is None or not found.count:
+            continue  # statistics of no RPC at all are not a measurement
+        percentiles: tuple[tuple[Stat, float | None], ...] = (
+            ("p50", found.p50_value_ms),
+            ("p90", found.p90_value_ms),
+            ("p99", found.p99_value_ms),
+            ("avg", found.avg_value_ms),
+            ("min", found.min_value_ms),
+            ("max", found.max_value_ms),
+        )
+        for stat, value in percentiles:
+            if value is not None:
+                store.append(
+                    SeriesKey(kind, name, stat, key_observer, rpc),
+                    value,
+                    state,
+                    observer,
+                    state.now_ns,
+                    valid_s=valid_s,
+                )
+
+
+def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
+    """Sample the latency without percentiles, which is that of one server at a time."""
+    known, observer = before.observers.get(observation.observer), after.observers.get(observation.observer)
+    latency = None if observer is None else observer.report.latency
+    is_new = latency is not None and (known is None or latency is not known.report.latency)
+    if observation.kind is Kind.FRAME and not is_new:
+        return  # the next tick ends what this message has ended
+    reporter = _find_range_reporter(after)
+    sent_s = reporter.report.latency.at_ns / NS if reporter and reporter.report.latency else None
+    origin = None if reporter is None else origin_of(reporter)
+    for key, series in store.of_kinds("rpc_range", "sender"):
+        if series.origin != origin:
+            series.end(after.now_ns / NS)
+        elif key.is_state and series.last_s == sent_s:
+            series.resume()
+    if is_new and reporter is not None and reporter is observer and not reporter.connection.is_catching_up:
+        _add_ranges(store, after, known or reporter, reporter)
+
+
+def _add_ranges(store: SeriesStore, state: ClusterState, known: ObserverState, observer: ObserverState) -> None:
+    def add(key: SeriesKey, value: float, valid_s: float = math.inf) -> None:
+        store.append(key, value, state, observer, state.now_ns, valid_s=valid_s)
+
+    sender = SeriesKey("sender", observer.node or observer.name, "value")
+    if (marks := store.get(sender)) is None or not marks.is_lasting:
+        add(sender, 1)
+    for rpc, stats in _ranges(observer).items():
+        add(SeriesKey("rpc_range", rpc, "avg"), stats.avg_value_ms)
+        add(SeriesKey("rpc_range", rpc, "min"), stats.min_value_ms)
+        add(SeriesKey("rpc_range", rpc, "max"), stats.max_value_ms)
+        if (mean_ms := observer.interval_means.get(rpc, IntervalMean()).mean_ms) is not None:
+            # From call to call, so that the line is whole also if most messages have none.
+            called_ns = known.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
+            valid_s = max(MIN_VALID_S, VALID_INTERVALS * (state.now_ns - called_ns) / NS)
+            add(SeriesKey("rpc_range", rpc, "interval mean"), mean_ms, valid_s)
+
+
+def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> None:
+    for node in after.nodes.values():
+        known = before.nodes.get(node.id)
+        if node.lag is not None and node.lag_ns is not None and (known is None or known.lag_ns != node.lag_ns):
+            # Each leader measures by its own log.
+            key = SeriesKey("lag", node.id, "value")
+            store.append(key, node.lag, after, None, node.lag_ns, str(after.health.leader))
+
+
+def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
+    """Add a sample to the graphs of the rules. Followers have these series as well."""
+    for graph in GRAPHS.values() if observer.report.measurements else ():
+        if (value := graph.value(observer.report)) is not None:
+            store.append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
+    if observer.report.measurements and observer.node == state.health.leader:
+        for peer, round_trip_ms in observer.report.measurements[-1].round_trips_ms:
+            store.append(
+                SeriesKey("round_trip", peer, "value"),
+                round_trip_ms,
+                state,
+                observer,
+                at_ns,
+                valid_s=ROUND_TRIP_VALID_S,
+            )
+
+
+def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverState, after: ObserverState) -> None:
+    previous, first, last = before.report.status, before.commit_sample, after.commit_sample
+    if previous is None or previous.observation.epoch != after.connection.epoch or first is None or last is None:
+        return
+    passed_ns = last.at_ns - first.at_ns
+    longest_ns = 3 * max(STATUS_PERIOD_NS, after.capabilities.status_period_ns)
+    # The index falls if the node restarted.
+    if not is_rate_interval(after, passed_ns) or passed_ns > longest_ns or last.value < first.value:
+        return
+    if not _was_behind(state, first) and (last.value == first.value or not _has_rejoined(before, after)):
+        key, valid_s = SeriesKey("commit_rate", "", "value"), _slow_valid_s(passed_ns)
+        store.append(key, (last.value - first.value) * NS / passed_ns, state, after, last.at_ns, valid_s=valid_s)
+
+
+def _slow_valid_s(interval_ns: int) -> float | None:
+    """Return how long a value holds whose server reports less often than a series expects; otherwise None."""
+    return VALID_INTERVALS * interval_ns / NS if interval_ns > 2 * STATUS_PERIOD_NS else None
+
+
+def _was_behind(state: ClusterState, sample: CounterSample) -> bool:
+    """Return whether a higher commit index was reported before. Reaching it again commits nothing new."""
+    return any(
+        (status.commit_index or 0) > sample.value and NS < sample.at_ns - status.at_ns < _CATCH_UP_NS
+        for observer in state.observers.values()
+        for status in observer.report.statuses
+    )
+
+
+def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
+    """Return whether a follower was away at its previous status. It then learns of all commits that it has missed."""
+    if after.report.has_role(Role.LEADER) or not before.report.statuses:
+        return False
+    *earlier, previous = before.report.statuses
+    was_silent = bool(earlier) and previous.at_ns - earlier[-1].at_ns > after.stale_after_ns
+    return was_silent or previous.has_leader is False or previous.term != after.report.present_term
+
+
+def _add_term(store: SeriesStore, state: ClusterState, now_ns: int) -> None:
+    if state.term is not None:
+        valid_s = math.inf if state.has_hindsight else None
+        store.append(SeriesKey("term", "", "value"), state.term, state, None, now_ns, valid_s=valid_s)
+
+
+def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None]]:
+    """Yield kind, name, RPC and statistics for each series that has a new measurement.
+
+    Percentiles are those of the last 100 RPCs, however old these are. So a gateway repeats them for as long as a peer
+    does not respond, and those of votes until the next election.
+    """
+    known, peers = before.peers or {}, after.peers or {}
+    responding = {name: peer for name, peer in peers.items() if _has_responded(known.get(name), peer)}
+    for name, stats in (after.aggregated or {}).items():
+        is_new = stats != (before.aggregated or {}).get(name, stats)
+        if stats.p99_value_ms is not None and ((responding or not peers) if is_heartbeat(name) else is_new):
+            yield "rpc", name, "", stats
+    for name, peer in responding.items():
+        if peer.append_entries is not None and peer.append_entries.count:
+            yield "peer", name, "", peer.append_entries
+        else:
+            # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
+            yield "peer", name, ALL_RPCS, peer.aggregated
+        old = known.get(name, peer)
+        if old.request_vote not in (None, peer.request_vote):
+            yield "peer", name, "request_vote", peer.request_vote
+        if old.install_snapshot not in (None, peer.install_snapshot):
+            yield "peer", name, "install_snapshot", peer.install_snapshot
+
+
+def _ranges(observer: ObserverState) -> dict[str, Stats]:
+    """Return the last latency that a server has sent for each kind of RPC, if it has no percentiles."""
+    latency = observer.report.latency
+    by_rpc = {} if latency is None else latency.value.aggregated or {}
+    return {name: stats for name, stats in by_rpc.items() if stats.count and stats.p99_value_ms is None}
+
+
+def _find_range_reporter(state: ClusterState) -> ObserverState | None:
+    """Return the server whose latency ranges are drawn at present: the leader's, or else any that has some."""
+    off_ns = last_off_ns(state, Topic.LATENCY)
+    reporters = (
+        observer
+        for observer in state.observers.values()
+        if (latency := present_latency(observer, state.now_ns)) and latency.at_ns >= off_ns and _ranges(observer)
+    )
+
+    def rank(observer: ObserverState) -> tuple[bool, bool, str]:
+        return observer.node != state.health.leader, not observer.report.has_role(Role.LEADER), observer.name
+
+    return min(reporters, key=rank, default=None)
+
+
+def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
+    if after.reachable is False or after.connection_healthy is False:
+        return False
+    return before is None or after.last_contact_unix is None or after.last_contact_unix != before.last_contact_unix
+
+
+def _find_stand_in(state: ClusterState) -> ObserverState | None:
+    """Return the server whose commits are drawn while the leader reports none: the first one that is current."""
+    current = (
+        observer
+        for observer in state.observers.values()
+        if not observer.freshness.is_stale and not observer.report.stopped
+    )
+    return next(current, None)
+
+
+def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
+    """Return `SeriesKey.observer` for the values of a follower; None if the leader reports better ones."""
+    has_leader = any(
+        other.node is not None and other.node == state.health.leader and not other.freshness.is_stale
+        for other in state.observers.values()
+    )
+    if has_leader or observer.report.role is None or observer.report.stopped is not None:
+        return None
+    return observer.name

@@ -1,0 +1,274 @@
+"""All series of one cluster, by key. Each checkpoint stores the samples since the last one as bytes."""
+
+import math
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.history.series import (
+    ALL_RPCS,
+    CAPACITY,
+    SAMPLE_BYTES,
+    TOPICS,
+    Series,
+    SeriesKey,
+    SeriesKind,
+    SeriesTail,
+)
+from helios_desktop.core.cluster.ingest.present_values import (
+    last_off_ns,
+)
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.messages import MAX_TEXT
+from helios_desktop.core.model.timestamps import NS, EpochNs
+
+MAX_SERIES: Final = 2_000
+"""The maximum number of series per cluster, because a server can invent a new peer with each message."""
+MAX_BYTES: Final = 64 * 1024 * 1024
+"""For the samples of a cluster. If there are many series, each keeps fewer, but all since the last checkpoint."""
+_MAX_CHECKED_GAPS: Final = 64
+_FROM_THE_LEADER: Final = ("rpc", "peer")
+
+
+class SeriesStore:
+    """The time series for one cluster's graphs, such as latency and lag, in memory by `SeriesKey`.
+
+    `add_samples` fills it, and `get` returns a series.
+
+    Attributes:
+        chosen_metrics: The names of the custom metrics that the user has chosen. They are the first to get a history.
+    """
+
+    def __init__(self) -> None:
+        self._series: dict[SeriesKey, Series] = {}
+        self._by_kind: defaultdict[SeriesKind, dict[SeriesKey, Series]] = defaultdict(dict)
+        self._limit = CAPACITY
+        self._first_version = 0
+        self.chosen_metrics: Collection[str] = ()
+
+    def keys(self) -> Sequence[SeriesKey]:
+        """Return the keys of all series that have a sample, sorted."""
+        return sorted(self._series)
+
+    def items(self) -> Sequence[tuple[SeriesKey, Series]]:
+        """Return each series with its key, sorted."""
+        return [(key, self._series[key]) for key in sorted(self._series)]
+
+    def get(self, key: SeriesKey) -> Series | None:
+        """Return the series; None before its first sample."""
+        return self._series.get(key)
+
+    def put(self, key: SeriesKey, series: Series) -> None:
+        """Set or replace a series."""
+        self._series[key] = self._by_kind[key.kind][key] = series
+
+    def of_kinds(self, *kinds: SeriesKind) -> list[tuple[SeriesKey, Series]]:
+        """Return the series of these kinds with their keys, in no particular order."""
+        return [item for kind in kinds for item in self._by_kind[kind].items()]
+
+    def remove(self, key: SeriesKey) -> None:
+        """Drop a series from memory. The checkpoints keep what they have of it."""
+        # If the key returns, `new_samples` must find a higher version than it has stored.
+        self._first_version = max(self._first_version, self._series.pop(key).version)
+        del self._by_kind[key.kind][key]
+
+    def shift(self, by_s: float) -> None:
+        """Add `by_s` seconds to the times of all samples and gaps of every series, in place."""
+        for series in self._series.values():
+            series.shift(by_s)
+
+    def drop_before(self, time_s: float) -> None:
+        """Drop the samples before `time_s` (seconds since the Unix epoch). Each series keeps at least one sample."""
+        for series in self._series.values():
+            series.drop_before(time_s)
+
+    def append(
+        self,
+        key: SeriesKey,
+        value: float,
+        state: ClusterState,
+        observer: ObserverState | None,
+        at_ns: int,
+        source: str = "",
+        *,
+        valid_s: float | None = None,
+    ) -> None:
+        """Add a sample, unless its topic is turned off.
+
+        Args:
+            key: The series, which is created if there is room.
+            value: The sample.
+            state: Has the gaps and the subscriptions.
+            observer: The server that reported the value; None for a value of the merged view.
+            at_ns: When its message arrived.
+            source: Who measured the value, if that can change.
+            valid_s: As for `Series.append`.
+        """
+        off_ns = last_off_ns(state, TOPICS.get(key.kind))
+        if off_ns == math.inf:
+            return
+        series = self._series.get(key)
+        if series is None:
+            if len(self._series) >= MAX_SERIES or len(key.name) > MAX_TEXT:
+                return
+            self.put(key, series := Series())
+            series.version = self._first_version
+            series.limit(self._limit)
+        while len(self._series) * self._limit * SAMPLE_BYTES > MAX_BYTES:
+            self._limit //= 2
+            for other in self._series.values():
+                other.limit(self._limit)
+        if observer is None:
+            # Only a time without any status is a gap in the merged view.
+            blind = state.blind_spans[-1] if state.blind_spans else None
+            is_after_gap = blind is not None and (blind.until_ns is None or blind.until_ns > series.last_s * NS)
+        else:
+            source = origin_of(observer)
+            is_after_gap = bool(state.gaps and len(series)) and any(
+                gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
+                for gap in state.gaps[-_MAX_CHECKED_GAPS:]
+            )
+        # A follower's values only stand in while the leader has none.
+        led = self._series.get(replace(key, observer="")) if key.observer and key.kind in _FROM_THE_LEADER else None
+        is_after_gap = is_after_gap or max(off_ns, 0 if led is None else led.last_s * NS) > series.last_s * NS
+        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
+
+
+def origin_of(observer: ObserverState) -> str:
+    """Return the `Series.origin` of what a server reports. It changes if a load balancer leads to another node."""
+    return f"{observer.name} {observer.node if observer.is_balanced else ''}"
+
+
+# --- Checkpoints ------------------------------------------------------------------------------------------------------
+
+Versions = Mapping[SeriesKey, int]
+"""The version of each series."""
+
+_Samples = list[tuple[SeriesKey, SeriesTail]]
+_encode: Final = msgspec.msgpack.Encoder().encode
+_DECODER: Final = msgspec.msgpack.Decoder(_Samples)
+
+
+def _decode(samples: bytes) -> _Samples:
+    """Earlier versions stored the rate of messages, and the mix of all RPCs under the key of AppendEntries."""
+    return [
+        (replace(key, rpc=ALL_RPCS) if key.kind == "peer" and tail.origin.endswith(" mixture") else key, tail)
+        for key, tail in _DECODER.decode(samples)
+        if key.kind not in ("held", "messages")
+    ]
+
+
+class SamplesError(ValueError):
+    """Stored graph samples cannot be restored, because the bytes are not a valid result of `new_samples`."""
+
+
+def versions(store: SeriesStore) -> Versions:
+    """Return the version of each series, to pass to the next call of `new_samples`."""
+    return {key: series.version for key, series in store.items()}
+
+
+def new_samples(store: SeriesStore, since: Versions) -> bytes:
+    """Encode the samples added since an earlier call of `versions`, as far as they are kept, and those that last.
+
+    Args:
+        store: The cluster's series.
+        since: The result of `versions`; an empty mapping selects all samples.
+
+    Returns:
+        MessagePack bytes for `restore_series` or `decode_samples`.
+    """
+    wanted = (
+        (key, series)
+        for key, series in store.items()
+        if len(series) and (series.version > since.get(key, 0) or series.is_lasting)
+    )
+    return _encode([(key, series.tail(since.get(key, 0))) for key, series in wanted])
+
+
+def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[bytes, bytes]:
+    """Split encoded samples at a time.
+
+    Args:
+        samples: Bytes from `new_samples`.
+        at_ns: The time.
+        known: Encoded samples. A sample at exactly `at_ns` goes into the first part only if it is among them.
+
+    Returns:
+        The earlier and the later samples, in the same encoding.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded.
+    """
+    try:
+        known_tails = dict(_decode(known)) if known else {}
+        tails = [(key, *tail.split(at_ns / NS, known_tails.get(key))) for key, tail in _decode(samples)]
+    except (msgspec.MsgspecError, ValueError) as error:
+        raise SamplesError(str(error)) from None
+    before = [(key, tail) for key, tail, _later in tails if tail.times]
+    return _encode(before), _encode([(key, tail) for key, _earlier, tail in tails if tail.times])
+
+
+def longest_samples(samples: bytes, others: bytes) -> bytes:
+    """Merge two results of `new_samples` that end at the same time, keeping the longer series for each key.
+
+    Of two equally long series, the one in `samples` is kept.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded.
+    """
+    longest = dict(decode_samples(samples))
+    for key, tail in decode_samples(others):
+        longest[key] = max(longest.get(key, tail), tail, key=lambda tail: len(tail.times))
+    return _encode(sorted(longest.items(), key=lambda item: item[0]))
+
+
+def decode_samples(samples: bytes, *, is_after_gap: bool = False, only_extremes: bool = False) -> _Samples:
+    """Return the samples of a checkpoint as one (key, tail) pair per series.
+
+    Args:
+        samples: Bytes from `new_samples`.
+        is_after_gap: Mark a gap before the first sample, so that no line connects it to earlier samples.
+        only_extremes: Keep only the lowest and the highest sample of each series.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded.
+    """
+    try:
+        tails = [(key, tail.with_leading_gap() if is_after_gap else tail) for key, tail in _decode(samples)]
+        return [(key, tail.extremes()) for key, tail in tails] if only_extremes else tails
+    except (msgspec.MsgspecError, ValueError, IndexError) as error:
+        raise SamplesError(str(error)) from None
+
+
+def with_leading_gap(samples: bytes) -> bytes:
+    """Return the samples with a gap before the first one, so that no line connects it to earlier samples.
+
+    Raises:
+        SamplesError: The bytes are not a result of `new_samples`.
+    """
+    return _encode(decode_samples(samples, is_after_gap=True))
+
+
+def restore_series(samples: Iterable[bytes]) -> SeriesStore:
+    """Return the series as they were at the last of several successive checkpoints.
+
+    Args:
+        samples: The `new_samples` of each checkpoint, oldest first.
+
+    Raises:
+        SamplesError: The bytes cannot be decoded, or the samples are invalid.
+    """
+    tails: dict[SeriesKey, list[SeriesTail]] = {}
+    try:
+        for part in samples:
+            for key, tail in _decode(part):
+                tails.setdefault(key, []).append(tail)
+        store = SeriesStore()
+        for key, parts in tails.items():
+            store.put(key, Series.of_tails(parts))
+    except (msgspec.MsgspecError, ValueError, IndexError) as error:
+        raise SamplesError(str(error)) from None
+    return store

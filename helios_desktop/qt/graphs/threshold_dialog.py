@@ -1,0 +1,47 @@
+"""The dialog for a threshold of the user's own."""
+
+import math
+
+from PySide6.QtCore import Qt, Signal
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.core.graphs.definitions import GraphDefinition
+from helios_desktop.qt.graphs.selection import MAX_THRESHOLD
+from helios_desktop.qt.widgets.buttons import make_button
+from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
+from helios_desktop.qt.widgets.fields import NumberField
+from helios_desktop.qt.widgets.labels import make_note
+
+
+class ThresholdDialog(ModalDialog):
+    """Asks for the value above which `graph` is amber. It is deleted when it closes."""
+
+    chosen = Signal(object)
+    """The threshold in the graph's unit; None to return to the graph's own."""
+
+    def __init__(self, graph: GraphDefinition, parent: QWidget) -> None:
+        super().__init__("Threshold", parent, NARROW)
+        self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+        self.value = NumberField()
+        self.value.setDecimals(3)
+        self.value.setMaximum(MAX_THRESHOLD)
+        self.value.setValue(graph.threshold if math.isfinite(graph.threshold) else 0)
+        self.value.selectAll()
+        form, unit = make_form(), graph.quantity.unit
+        add_row(form, f"Amber above ({unit})" if unit else "Amber above", self.value)
+        self.body.addLayout(form)
+        self.body.addWidget(
+            make_note("It applies to this graph of this cluster, and changes neither health nor alerts.")
+        )
+        self.remove = make_button("Remove", self._remove)
+        self.remove.setEnabled(graph.is_own_threshold)
+        self.add_buttons(self.remove, make_button("Cancel", self.reject), make_button("Set", self.accept))
+
+    def accept(self) -> None:
+        """Emit `chosen`, and close. A value of 0 removes the threshold."""
+        self.chosen.emit(self.value.value() or None)
+        super().accept()
+
+    def _remove(self) -> None:
+        self.value.setValue(0)
+        self.accept()

@@ -1,0 +1,71 @@
+"""Whose values the graphs get, and which of many metrics have a history."""
+
+from helios_desktop.core.cluster.history.metric_history import MAX_NAMES, choose_metrics, names_with_history
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series_store import new_samples, restore_series, versions
+from helios_desktop.core.graphs.periods import sender_at, senders_of
+from helios_desktop.core.graphs.samples import value_at
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.support.fakes import FakeCluster
+from tests.support.guide_server import EXAMPLES
+from tests.support.recordings import NODES, go_on
+
+
+def with_metrics(count: int) -> FakeCluster:
+    fake = FakeCluster()
+    fake.go_live()
+    for node in NODES:
+        fake.frame(
+            node, "custom_metrics", {f"m{number}": {"type": "gauge", "value": number} for number in range(count)}
+        )
+    go_on(fake, 5)
+    return fake
+
+
+def test_chosen_metric_gets_a_history_of_all_nodes_in_place_of_another() -> None:
+    monitor = with_metrics(200).monitor
+    assert len(monitor.series.of_kinds("gauge")) == 3 * MAX_NAMES
+    choose_metrics(monitor.series, monitor.state, ("m199",))
+    assert {key.observer for key, _series in monitor.series.items() if key.name == "m199"} == set(NODES)
+    assert len(names_with_history(monitor.series)) == MAX_NAMES
+
+
+def test_deleted_metrics_make_room_and_leave_the_memory() -> None:
+    fake = with_metrics(0)
+    for number in range(4 * MAX_NAMES):
+        fake.now_s += 0.01
+        fake.frame("node1", "custom_metrics", {f"m{number - 1}": None, f"m{number}": {"type": "gauge", "value": 1}})
+    assert names_with_history(fake.monitor.series) == {f"m{number}"}
+    assert len(fake.monitor.series.of_kinds("gauge")) == MAX_NAMES + 1
+
+
+def test_any_checkpoint_has_a_gauge_that_was_sent_long_ago_and_its_end() -> None:
+    fake = with_metrics(8)
+    store, key = fake.monitor.series, SeriesKey("gauge", "m7", "value", "node2")
+    stored = versions(store)
+    go_on(fake, 100)
+    lasting = new_samples(store, stored)
+    fake.phase("node2", Phase.BACKOFF, Cause.REFUSED)
+    for checkpoints, holds in ([lasting], [True, True]), ([lasting, new_samples(store, stored)], [True, False]):
+        series = restore_series(checkpoints).get(key)
+        assert series is not None
+        assert series.values.tolist() == [7]
+        assert [value_at(series, fake.now_s + by_s) is not None for by_s in (-1, 1)] == holds
+
+
+def test_latency_is_that_of_a_follower_only_until_the_leader_sends_its_own() -> None:
+    fake, senders = with_metrics(0), []
+    for node in ("node3", "node1", "node3"):
+        fake.wait(1)
+        fake.frame(node, "latency", EXAMPLES["latency"])
+        senders.append(sender_at(senders_of([fake.monitor.series]), fake.now_s))
+    assert senders == ["node3", "node1", "node1"]
+
+
+def test_node_that_catches_up_is_no_peak_of_commits() -> None:
+    fake = FakeCluster()
+    fake.phase("node2", Phase.LIVE)
+    for commit in (9_000, 9_050, 0, 4_000, 9_200, 9_250):
+        fake.status("node2", commit=commit)
+        fake.wait(5)
+    assert [series.values.tolist() for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [[10, 10]]
