@@ -7,6 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtCore import QObject, QSettings, QTimer, Signal
 
+from helios_desktop.core.cluster.health.nodes import with_latest_figures
 from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState, NodeState, assess
 from helios_desktop.core.config.cluster_config import DemoAccess
@@ -86,6 +87,7 @@ class ViewContext(QObject):
         self.periods: Sequence[Row] | None = None
         self._without_periods = LOADING
         self._past: tuple[object, Hindsight] | None = None
+        self._present = _EMPTY_STATE, _EMPTY_STATE
         self._zone = reload_time_zone()
         zone_timer = QTimer(self)
         zone_timer.timeout.connect(self._follow_zone)
@@ -216,7 +218,9 @@ class ViewContext(QObject):
     def state(self) -> ClusterState:
         """The state at the shown time. While it is `missing`, this has the members, but nothing about them."""
         if (selected := self.navigator.selected) is None:
-            return self.latest
+            if self._present[0] is not self.latest:  # or the cards would have only some of the statuses until a tick
+                self._present = self.latest, with_latest_figures(self.latest)
+            return self._present[1]
         # Before the first status, the cards would otherwise vanish, and move all below them.
         if selected.state is None or self.missing or not selected.state.nodes:
             return _without_reports(self.latest, selected.at_ns)

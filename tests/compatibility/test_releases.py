@@ -128,6 +128,7 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
         for observer in (*old["observers"].values(), *new["observers"].values()):
             for part in ("connection", "traffic", "freshness"):
                 observer.update(observer.pop(part, {}))
+            observer.pop("counter_samples", None)  # each message of a counter is now a sample
             observer.pop("rate_hz", None)  # only the rate of each topic is still computed
             (observer["memory"] or {}).pop("ping_ns", None)  # several pings can now be under way
             for sample in observer.get("rate_samples", ()):

@@ -5,6 +5,7 @@ from functools import cached_property
 from typing import Final
 
 from helios_desktop.cli.terminal.cells import widest
+from helios_desktop.core.cluster.health.nodes import with_latest_figures
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
@@ -97,7 +98,9 @@ class ViewReader:
         )[:MAX_ROWS]
         name, label = source.config.name, environment_of(source)
         first_ns = source.first_ns if isinstance(source, Replay) else None
-        return ViewState(name, label, state, source.series, now_ns, tuple(incidents), tuple(rows), first_ns)
+        return ViewState(
+            name, label, with_latest_figures(state), source.series, now_ns, tuple(incidents), tuple(rows), first_ns
+        )
 
 
 def listed_of(timeline: Timeline) -> tuple[list[Incident], list[Row]]:

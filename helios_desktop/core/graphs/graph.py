@@ -284,10 +284,10 @@ class GraphRow:
         return sorted(rows, key=lambda row: name_order(row.line.name))
 
     def _summary(self, line: ShownLine) -> LegendRow:
-        values = line.visible.values if len(line.visible.values) else line.points.y
         if line.line.is_total and line.line not in [shown.line for shown in self.read_lines]:
             return LegendRow(line.line)
-        return LegendRow(line.line, None, self._usual(line), float(values.max()))
+        peak = float(line.visible.values.max()) if len(line.visible.values) else line.last[1]
+        return LegendRow(line.line, None, self._usual(line), peak)
 
     def _usual(self, line: ShownLine) -> float | None:
         """What the user has zoomed in on is probably not usual, so the time around it counts too."""
@@ -353,14 +353,15 @@ class GraphRow:
             if self.definition.key == COMMIT_RATE and indices:
                 return reading._replace(detail=f"index {count_text(max(indices))}")
             return reading
+        counters = (samples_of(data.periods, line.line.key) for line in self.lines if line.line.key.kind == "counter")
+        if total := max(filter(None, (value_at(counter, data.end_s) for counter in counters)), default=None):
+            return GraphReading(detail=f"unchanged for {age_text(round((data.end_s - total[0]) * NS))}", is_old=True)
         old = max(
             (line for line in self.read_lines if line.last[0] <= data.end_s), key=lambda line: line.last, default=None
         )
         if old is None:
             return GraphReading(detail="no data" if self.lines else "")
         age = age_text(data.now_ns - round(old.last[0] * NS))
-        if old.line.key.kind == "counter" and value_at(samples_of(data.periods, old.line.key), data.end_s):
-            return GraphReading(detail=f"unchanged for {age}", is_old=True)
         return GraphReading(text(old.last[1]), f"{age} ago", old.line.name, is_old=True)
 
     def _highest(self, at_s: float) -> GraphReading | None:
@@ -435,7 +436,8 @@ class GraphRow:
         usual = median(np.concatenate(drawn)) if drawn else 0.0
         for line in self.lines:
             drawn += [line.points.y[:-1][line.points.joins[:-1]], line.points.y[1:][line.points.joins[:-1]]]
-        return self.definition.axis(np.concatenate(drawn or [np.zeros(1)]), usual)
+        values = np.concatenate([np.empty(0), *drawn])
+        return self.definition.axis(values if len(values) else np.zeros(1), usual)
 
 
 def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:

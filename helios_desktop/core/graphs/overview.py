@@ -5,7 +5,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.history.series import MIN_VALID_S, Sampled, SeriesKey, metric_kind
+from helios_desktop.core.cluster.history.series import MAX_VALID_S, MIN_VALID_S, Sampled, SeriesKey, metric_kind
 from helios_desktop.core.cluster.ingest.present_values import present_metric
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
@@ -30,7 +30,7 @@ class GraphOverview(NamedTuple):
 
     Attributes:
         value: The formatted latest value; "" if the visible range has none, or the topic is off.
-        note: The rate of a counter, a qualifier such as `on node2` or `unchanged for 40 s`, or the age of an old value.
+        note: The rate of a counter, a qualifier such as `on node2` or `unchanged 40 s`, or the age of an old value.
         sparkline: The highest value in each of `COLUMNS` parts of the visible range; NaN for a part without data.
         is_off: Whether the graph's topic is turned off.
         is_old: Whether the value is no longer current.
@@ -82,8 +82,12 @@ def graph_overview(
             old.append(last)
     if at_ns is None and definition.topic is not None and off_since_ns(data.state, definition.topic) is not None:
         return GraphOverview("", "", sparkline, is_off=True)
+    # Without a history, it is unknown how often a counter is sent.
+    overdue_s = MIN_VALID_S if current else MAX_VALID_S
     if current := current or _without_history(definition, data, at_ns):
-        text, note = _text(definition, max(current).value), _note(definition, current, data.state, at_s)
+        unsent_s = at_s - max(line.sent_s for line in current)
+        text = _text(definition, max(current).value)
+        note = _note(definition, current, data.state, unsent_s if unsent_s >= overdue_s else 0)
         return GraphOverview(text, note, sparkline, is_off=False)
     if not old:
         return GraphOverview("", "", sparkline, is_off=False)
@@ -118,7 +122,7 @@ def _text(definition: GraphDefinition, value: float) -> str:
     return sent_number_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
 
 
-def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, at_s: float) -> str:
+def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, unsent_s: float) -> str:
     shown, kind = max(lines), definition.metric and definition.metric.kind
     name, values = short_names(state.members).of(shown.name), [line.value for line in lines]
     whose = f"on {name}" if min(values) != max(values) else ""
@@ -128,9 +132,8 @@ def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: Clust
         return "mean"
     if shown.has_rate:
         return f"+{rate_text(shown.rate)} {whose}".rstrip()
-    unsent_s = at_s - max(line.sent_s for line in lines)
-    if kind == "counter" and unsent_s >= MIN_VALID_S:
-        return f"unchanged for {rough_age_text(round(unsent_s * NS))}"
+    if kind == "counter" and unsent_s:
+        return f"unchanged {rough_age_text(round(unsent_s * NS))}"
     return whose
 
 

@@ -4,12 +4,21 @@ A slice that begins in the middle of a run needs the state before it: from a che
 """
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.history.event_log import EventLog
-from helios_desktop.core.cluster.history.series_store import SeriesStore, Versions, new_samples, versions
+from helios_desktop.core.cluster.history.metric_history import names_with_history
+from helios_desktop.core.cluster.history.series_store import (
+    SamplesError,
+    SeriesStore,
+    Versions,
+    new_samples,
+    restore_series,
+    versions,
+)
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
@@ -60,14 +69,16 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPro
     """
     run, before = time_slice.run, time_slice.first_seq - 1
     projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
+    earlier = b""
     if (restored := restore_checkpoint(reader, run, before)) is not None:
         state, checkpoint = restored
         start = SliceStart(state, checkpoint.next_event, checkpoint.samples)
         if checkpoint.seq == before:
             return start
-        projection, at = start.projection(), checkpoint.seq
+        projection, at, earlier = start.projection(), checkpoint.seq, start.samples
+    known = _continue_series(projection, earlier, reader.checkpoint_from(time_slice.first_seq))
     _advance(projection, replay_steps(reader, run, at, before), on_progress)
-    return SliceStart(projection.state, projection.log.end, new_samples(projection.series, {}))
+    return SliceStart(projection.state, projection.log.end, new_samples(projection.series, known))
 
 
 def start_checkpoints(
@@ -95,8 +106,21 @@ def start_checkpoints(
     if following is None or following.run != run.id or following.seq > time_slice.last_seq:
         return (first,)
     projection = start.projection()
+    known = _continue_series(projection, start.samples, following)
     _advance(projection, replay_steps(reader, run, before, following.seq), on_progress)
-    return first, replace(following, samples=new_samples(projection.series, {}))
+    return first, replace(following, samples=new_samples(projection.series, known))
+
+
+def _continue_series(projection: ClusterProjection, earlier: bytes, following: CheckpointRow | None) -> Versions:
+    """Prepare to take the samples between two checkpoints again, and return the versions of those taken before.
+
+    No observation says which values still hold, or which metrics the user had chosen. The checkpoints do.
+    """
+    with suppress(SamplesError):
+        projection.series = restore_series([earlier] if earlier else ())
+        if following is not None:
+            projection.series.chosen_metrics = sorted(names_with_history(restore_series([following.samples])))
+    return versions(projection.series)
 
 
 def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_progress: OnProgress) -> None:

@@ -245,7 +245,8 @@ class GraphList(QTreeWidget):
         names = [row.title for row in self.rows if row.key]
         needed = max(map(self.fontMetrics().horizontalAdvance, names), default=0) + self.fontMetrics().height()
         room = self.viewport().width() - sum(map(self.columnWidth, (_VALUE, _NOTE, _SIGN)))
-        self.setColumnHidden(_SPARKLINE, room - COLUMNS < needed)  # a name says more than its sparkline
+        self.setColumnWidth(_SPARKLINE, max(COLUMNS // 2, min(room - needed, COLUMNS)))
+        self.setColumnHidden(_SPARKLINE, room - needed < COLUMNS // 2)  # a name says more than its sparkline
 
     def _show_rows(self, listed: Sequence[ListedGraph]) -> None:
         """Replace the rows, and keep the current one and the scroll position."""

@@ -28,10 +28,10 @@ class ThresholdDialog(ModalDialog):
         self.value.setValue(graph.threshold if math.isfinite(graph.threshold) else 0)
         self.value.selectAll()
         form, unit = make_form(), graph.quantity.unit
-        add_row(form, f"Amber above ({unit})" if unit else "Amber above", self.value)
+        add_row(form, f"Value ({unit})" if unit else "Value", self.value)
         self.body.addLayout(form)
         self.body.addWidget(
-            make_note("It applies to this graph of this cluster, and changes neither health nor alerts.")
+            make_note("Higher values are amber in this graph of this cluster. Health and alerts do not change.")
         )
         self.remove = make_button("Remove", self._remove)
         self.remove.setEnabled(graph.is_own_threshold)

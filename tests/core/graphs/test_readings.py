@@ -7,6 +7,8 @@ from typing import Any
 import msgspec
 import numpy as np
 import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.history.series import SeriesKey, SeriesKind
 from helios_desktop.core.cluster.state import ClusterState
@@ -206,3 +208,25 @@ def test_value_in_the_list_of_graphs(definition: GraphDefinition | None, visible
 def test_sparkline_has_the_highest_value_while_it_is_current(visible: VisibleData, expected: str) -> None:
     values = graph_overview(LAG, visible, visible.periods[0].series.keys()).sparkline
     assert "".join("." if math.isnan(value) else f"{value:g}" for value in values) == expected.ljust(60, ".")
+
+
+@given(
+    st.sampled_from(("lag", "gauge", "counter")),
+    st.lists(st.sampled_from("--0129"), max_size=12).map(" ".join),
+    st.integers(90, 170),
+    st.integers(1, 60),
+    st.sampled_from((None, False, True)),
+)
+@example("lag", "", 102, 1, None)
+def test_any_range_has_an_axis_and_the_legend_agrees_with_the_list(
+    kind: SeriesKind, line: str, since_s: int, length_s: int, is_log: bool | None
+) -> None:
+    span_s = since_s, since_s + length_s
+    visible = data(f"1 {line}", kind=kind, scale=TimeScale(span_s[0] * NS, span_s[1] * NS, 60), focus_s=span_s)
+    keys = visible.periods[0].series.keys()
+    definition = replace(next(iter(metric_graphs(keys, visible.state)), LAG), is_log=is_log)
+    graph, listed = drawn(definition, visible), graph_overview(definition, visible, keys)
+    assert graph.axis.low < graph.axis.top
+    assert all(first_s < last_s or first_s >= 160 for first_s, last_s in graph.gaps(()))
+    for row in graph.legend_rows(None):
+        assert kind == "counter" or row.value == (None if listed.is_old else float(listed.value))

@@ -41,7 +41,7 @@ def _end_s(log: Log, sent: Entry, *types: str) -> float:
 
 
 def _overdue_s(first_s: float, second_s: float) -> float:
-    return second_s + max(7.5, 1.5 * (second_s - first_s))
+    return second_s + min(max(7.5, 1.5 * (second_s - first_s)), 90)
 
 
 def metric(log: Log, node: str, name: str) -> list[Value]:

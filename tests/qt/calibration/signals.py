@@ -40,7 +40,7 @@ PLANS: Final = st.builds(
     st.sampled_from((1, 2, 5, 10, 30, 60)) | st.integers(1, 60),
     st.tuples(*[st.sampled_from((0, 0, 3, 99.96, 100, 900))] * (LENGTH_S // _STEP_S)),
     st.booleans(),
-    st.sampled_from((0, 43)),
+    st.sampled_from((0, 43, 70)),
     *[_TIMES_S] * 4,
 )
 

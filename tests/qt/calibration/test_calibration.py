@@ -80,7 +80,7 @@ def deliver(fake: FakeCluster, log: Log, until_s: int) -> None:
 async def settled(window: MainWindow) -> None:
     charts = window.panels.charts
     await loaded(window)
-    await until(lambda: charts._loader.first_ns or charts.redraw())
+    await until(lambda: charts._loader.first_ns)
     charts.redraw()
     await until(lambda: not drawn(charts).is_loading)
     assert tuple(graph.definition.key for graph in charts.graphs) == GRAPHS
@@ -181,6 +181,7 @@ async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequen
             window.resize(1440, 1200)
             window.show()
             deliver(fake, log, 1)
+            await written(fake)
             window.panels.charts.selection.show(GRAPHS)
             show(window.view, fake.monitor)
             user.point(window.panels.header.cluster)
@@ -201,7 +202,7 @@ async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequen
 @pytest.mark.parametrize(
     "plan",
     [
-        Plan(30, (100, 100, 100, 100, 900, 0, 0), True, 43, crash_s=400, off_s=400, spike_s=400, reset_s=400),
+        Plan(30, (100, 100, 100, 100, 900, 0, 0), True, 70, crash_s=400, off_s=400, spike_s=400, reset_s=400),
         pytest.param(Plan(1, (3, 0, 99.96, 900, 0, 3, 3), False, 0, 130, 170, 100, 250), marks=pytest.mark.slow),
     ],
 )

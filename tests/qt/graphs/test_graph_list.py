@@ -72,7 +72,7 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     go_on(live, 60)
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
-    assert text(window, "requests") == "requests, 540, unchanged for 1 min, add graph"
+    assert text(window, "requests") == "requests, 540, unchanged 1 min, add graph"
     live.wait(60)
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()

@@ -20,8 +20,8 @@ from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from tests.qt.rings import Ring
 from tests.qt.simulated import SimulatedFake
 from tests.qt.user import click
-from tests.support.fakes import FakeCluster, show
-from tests.support.recordings import begin
+from tests.support.fakes import FakeCluster, show, view_of
+from tests.support.recordings import NODES, begin, go_on
 
 
 @pytest.fixture
@@ -229,3 +229,12 @@ async def test_value_that_was_turned_off_is_no_link_in_a_recording(
     show(view, await open_replay(tmp_path / "off.journal", fake.monitor.config))
     nodes.refresh()
     assert [link.isEnabled() for link in nodes.cards["node2"].links if link.isVisible()] == [False]
+
+
+def test_cards_agree_as_soon_as_all_nodes_have_reported_the_same_index(qtbot: QtBot, live: FakeCluster) -> None:
+    go_on(live, 20)
+    qtbot.addWidget(cards := NodeCards(view_of(live)))
+    for node in NODES:
+        live.status(node, commit=104_300)
+    cards.refresh()
+    assert [widget.card.values[1].text.split() for widget in cards.cards.values()] == [["104", "300"]] * 3

@@ -62,7 +62,8 @@ def collect_nodes(
 
 def with_latest_figures(state: ClusterState) -> ClusterState:
     """Return the state with the figures of all its reports. The fold leaves some of them for the next tick."""
-    return replace(state, nodes=collect_nodes(Evidence(state), state.health.leader, state.health.members))
+    nodes = collect_nodes(Evidence(state), state.health.leader, state.health.members)
+    return state if nodes is state.nodes else replace(state, nodes=nodes)
 
 
 def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:

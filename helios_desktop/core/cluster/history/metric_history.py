@@ -8,10 +8,9 @@ from typing import Final
 from helios_desktop.core.cluster.history.series import (
     MEAN_VALID_S,
     METRIC_KINDS,
-    MIN_VALID_S,
-    VALID_INTERVALS,
     SeriesKey,
     metric_kind,
+    valid_for_s,
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.ingest.present_values import metrics_valid_since_ns, present_metric, present_metrics
@@ -55,7 +54,7 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
             continue
         earlier, sent = present_metric(before, known, name), present_metric(after, observer, name)
         if earlier is not None and is_sent:
-            valid_s = max(MIN_VALID_S, VALID_INTERVALS * (after.now_ns - earlier.at_ns) / NS)
+            valid_s = valid_for_s(after.now_ns - earlier.at_ns)
         elif is_sent and sent is not None and not sent.metric.observations:
             continue  # its sum was compared with that of another connection or process
         else:
@@ -86,7 +85,7 @@ def _wanted_names(state: ClusterState, chosen: Collection[str], sampled: Collect
 
 def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverState, names: set[str]) -> None:
     present, table = present_metrics(state, observer), observer.report.metrics
-    kinds = {name: metric_kind(present[name]) for name in names if name in present}
+    kinds = {name: metric_kind(present[name]) for name in sorted(names) if name in present}
     for key, series in store.of_kinds(*METRIC_KINDS):
         if key.observer == observer.name and kinds.get(key.name) != ("counter" if key.kind == "mean" else key.kind):
             series.end(state.now_ns / NS)

@@ -7,13 +7,12 @@ from typing import Final
 from helios_desktop.core.cluster.history.metric_history import follow_metrics
 from helios_desktop.core.cluster.history.series import (
     ALL_RPCS,
-    MIN_VALID_S,
     ROUND_TRIP_VALID_S,
-    VALID_INTERVALS,
     SeriesKey,
     SeriesKind,
     Stat,
     is_heartbeat,
+    valid_for_s,
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore, origin_of
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
@@ -23,7 +22,7 @@ from helios_desktop.core.cluster.ingest.present_values import (
 )
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
-from helios_desktop.core.cluster.state import ClusterState, CounterSample, IntervalMean, ObserverState
+from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
 from helios_desktop.core.model.messages import Latency, PeerLatency, Stats
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation
 from helios_desktop.core.model.report import Role
@@ -139,10 +138,12 @@ def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState
     if observation.kind is Kind.FRAME and not is_new:
         return  # the next tick ends what this message has ended
     reporter = _find_range_reporter(after)
-    sent_s = reporter.report.latency.at_ns / NS if reporter and reporter.report.latency else None
+    sent = None if reporter is None else reporter.report.latency
+    sent_s, by_rpc = (None, {}) if sent is None else (sent.at_ns / NS, sent.value.aggregated or {})
     origin = None if reporter is None else origin_of(reporter)
     for key, series in store.of_kinds("rpc_range", "sender"):
-        if series.origin != origin:
+        is_reset = key.name in by_rpc and not by_rpc[key.name].count
+        if series.origin != origin or is_reset:
             series.end(after.now_ns / NS)
         elif key.is_state and series.last_s == sent_s:
             series.resume()
@@ -164,7 +165,7 @@ def _add_ranges(store: SeriesStore, state: ClusterState, known: ObserverState, o
         if (mean_ms := observer.interval_means.get(rpc, IntervalMean()).mean_ms) is not None:
             # From call to call, so that the line is whole also if most messages have none.
             called_ns = known.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
-            valid_s = max(MIN_VALID_S, VALID_INTERVALS * (state.now_ns - called_ns) / NS)
+            valid_s = valid_for_s(state.now_ns - called_ns)
             add(SeriesKey("rpc_range", rpc, "interval mean"), mean_ms, valid_s)
 
 
@@ -199,35 +200,41 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     if previous is None or previous.observation.epoch != after.connection.epoch or first is None or last is None:
         return
     passed_ns = last.at_ns - first.at_ns
-    longest_ns = 3 * max(STATUS_PERIOD_NS, after.capabilities.status_period_ns)
+    longest_ns = 3 * max(STATUS_PERIOD_NS, after.capabilities.status_period_ns, _last_interval_ns(before))
     # The index falls if the node restarted.
     if not is_rate_interval(after, passed_ns) or passed_ns > longest_ns or last.value < first.value:
         return
-    if not _was_behind(state, first) and (last.value == first.value or not _has_rejoined(before, after)):
+    # A leader finds all that was committed in one step (Raft paper §8). Below that, it has begun a new log.
+    reached = last.value if after.report.has_role(Role.LEADER) else math.inf
+    is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached
+    if not is_behind and (last.value == first.value or not _has_rejoined(before, after)):
         key, valid_s = SeriesKey("commit_rate", "", "value"), _slow_valid_s(passed_ns)
         store.append(key, (last.value - first.value) * NS / passed_ns, state, after, last.at_ns, valid_s=valid_s)
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
     """Return how long a value holds whose server reports less often than a series expects; otherwise None."""
-    return VALID_INTERVALS * interval_ns / NS if interval_ns > 2 * STATUS_PERIOD_NS else None
+    return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 
 
-def _was_behind(state: ClusterState, sample: CounterSample) -> bool:
-    """Return whether a higher commit index was reported before. Reaching it again commits nothing new."""
-    return any(
-        (status.commit_index or 0) > sample.value and NS < sample.at_ns - status.at_ns < _CATCH_UP_NS
-        for observer in state.observers.values()
-        for status in observer.report.statuses
-    )
+def _last_interval_ns(observer: ObserverState) -> int:
+    """Return the time between a server's last two statuses; 0 if it has not sent two."""
+    statuses = observer.report.statuses
+    return statuses[-1].at_ns - statuses[-2].at_ns if len(statuses) > 1 else 0
+
+
+def _highest_commit_before(state: ClusterState, at_ns: int) -> int:
+    """Return the highest commit index that was reported shortly before a time. Reaching it commits nothing new."""
+    statuses = (status for observer in state.observers.values() for status in observer.report.statuses)
+    return max((status.commit_index or 0 for status in statuses if NS < at_ns - status.at_ns < _CATCH_UP_NS), default=0)
 
 
 def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
     """Return whether a follower was away at its previous status. It then learns of all commits that it has missed."""
     if after.report.has_role(Role.LEADER) or not before.report.statuses:
         return False
-    *earlier, previous = before.report.statuses
-    was_silent = bool(earlier) and previous.at_ns - earlier[-1].at_ns > after.stale_after_ns
+    previous = before.report.statuses[-1]
+    was_silent = _last_interval_ns(before) > max(after.stale_after_ns, 2 * _last_interval_ns(after))
     return was_silent or previous.has_leader is False or previous.term != after.report.present_term
 
 

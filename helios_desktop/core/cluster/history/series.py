@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
 CAPACITY: Final = 14_400
@@ -25,6 +26,8 @@ MIN_VALID_S: Final = 1.5 * STATUS_PERIOD_S
 """A mean or a rate is current for at least this long."""
 VALID_INTERVALS: Final = 1.5
 """It is also current for this many times the interval that it covers. By then, the next one is overdue."""
+MAX_VALID_S: Final = 90.0
+"""A longer interval was a pause, and says nothing about when the next value is due."""
 _MISSED_PERIODS: Final = 3
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
@@ -340,7 +343,11 @@ class Series:
         """
         passed_s = time_s - self.last_s
         # Not `passed_s < 0`, because every comparison with NaN is false.
-        if not (passed_s >= 0 and math.isfinite(time_s) and abs(value) < _MAX_VALUE):
+        if not (passed_s >= 0 and math.isfinite(time_s)):
+            return
+        if not abs(value) < _MAX_VALUE:
+            if self.is_lasting:
+                self.end(time_s)
             return
         end_s = self.ends_s.get(self.last_s)
         if end_s is not None and not passed_s:
@@ -441,3 +448,8 @@ def is_heartbeat(rpc: str) -> bool:
 def metric_kind(metric: Metric) -> SeriesKind:
     """Return "counter" for a metric that only grows, as the count of a histogram does; otherwise "gauge"."""
     return "counter" if metric.type == "counter" or metric.is_distribution else "gauge"
+
+
+def valid_for_s(interval_ns: int) -> float:
+    """Return for how many seconds a mean or a rate is current, given the length of the interval that it covers."""
+    return min(max(MIN_VALID_S, VALID_INTERVALS * interval_ns / NS), MAX_VALID_S)

@@ -1,7 +1,7 @@
 """All series of one cluster, by key. Each checkpoint stores the samples since the last one as bytes."""
 
 import math
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
@@ -40,6 +40,7 @@ class SeriesStore:
 
     Attributes:
         chosen_metrics: The names of the custom metrics that the user has chosen. They are the first to get a history.
+        removed: The last sample of each series that was dropped, so that the next checkpoint still has its end.
     """
 
     def __init__(self) -> None:
@@ -47,6 +48,7 @@ class SeriesStore:
         self._by_kind: defaultdict[SeriesKind, dict[SeriesKey, Series]] = defaultdict(dict)
         self._limit = CAPACITY
         self._first_version = 0
+        self.removed = deque[tuple[SeriesKey, SeriesTail]](maxlen=MAX_SERIES)
         self.chosen_metrics: Collection[str] = ()
 
     def keys(self) -> Sequence[SeriesKey]:
@@ -71,8 +73,10 @@ class SeriesStore:
 
     def remove(self, key: SeriesKey) -> None:
         """Drop a series from memory. The checkpoints keep what they have of it."""
+        if len(series := self._series.pop(key)):
+            self.removed.append((key, series.tail(series.version)))
         # If the key returns, `new_samples` must find a higher version than it has stored.
-        self._first_version = max(self._first_version, self._series.pop(key).version)
+        self._first_version = max(self._first_version, series.version)
         del self._by_kind[key.kind][key]
 
     def shift(self, by_s: float) -> None:
@@ -185,7 +189,8 @@ def new_samples(store: SeriesStore, since: Versions) -> bytes:
         for key, series in store.items()
         if len(series) and (series.version > since.get(key, 0) or series.is_lasting)
     )
-    return _encode([(key, series.tail(since.get(key, 0))) for key, series in wanted])
+    ended = {key: tail for key, tail in store.removed if key in since and store.get(key) is None}
+    return _encode([*ended.items(), *((key, series.tail(since.get(key, 0))) for key, series in wanted)])
 
 
 def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[bytes, bytes]:

@@ -1,14 +1,18 @@
 """Whose values the graphs get, and which of many metrics have a history."""
 
+from pathlib import Path
+
 from helios_desktop.core.cluster.history.metric_history import MAX_NAMES, choose_metrics, names_with_history
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.history.series_store import new_samples, restore_series, versions
 from helios_desktop.core.graphs.periods import sender_at, senders_of
 from helios_desktop.core.graphs.samples import value_at
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.fakes import FakeCluster
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.recordings.saving import save
+from tests.support.fakes import NS, FakeCluster
 from tests.support.guide_server import EXAMPLES
-from tests.support.recordings import NODES, go_on
+from tests.support.recordings import NODES, begin, go_on, written
 
 
 def with_metrics(count: int) -> FakeCluster:
@@ -31,12 +35,16 @@ def test_chosen_metric_gets_a_history_of_all_nodes_in_place_of_another() -> None
 
 
 def test_deleted_metrics_make_room_and_leave_the_memory() -> None:
-    fake = with_metrics(0)
+    fake = with_metrics(1)
+    for node in NODES[1:]:
+        fake.frame(node, "custom_metrics", {"m0": None})
+    stored, checkpoint = versions(fake.monitor.series), new_samples(fake.monitor.series, {})
     for number in range(4 * MAX_NAMES):
         fake.now_s += 0.01
         fake.frame("node1", "custom_metrics", {f"m{number - 1}": None, f"m{number}": {"type": "gauge", "value": 1}})
     assert names_with_history(fake.monitor.series) == {f"m{number}"}
     assert len(fake.monitor.series.of_kinds("gauge")) == MAX_NAMES + 1
+    assert names_with_history(restore_series([checkpoint, new_samples(fake.monitor.series, stored)])) == {f"m{number}"}
 
 
 def test_any_checkpoint_has_a_gauge_that_was_sent_long_ago_and_its_end() -> None:
@@ -69,3 +77,40 @@ def test_node_that_catches_up_is_no_peak_of_commits() -> None:
         fake.status("node2", commit=commit)
         fake.wait(5)
     assert [series.values.tolist() for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [[10, 10]]
+
+
+def test_rare_statuses_have_a_rate_of_commits() -> None:
+    fake = FakeCluster()
+    fake.phase("node2", Phase.LIVE)
+    for commit in range(0, 2_400, 600):
+        fake.status("node2", commit=commit)
+        fake.wait(60)
+    assert [series.values.tolist() for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [[10, 10]]
+
+
+def test_value_that_cannot_be_drawn_or_was_reset_ends_the_one_before() -> None:
+    fake, stats = with_metrics(0), EXAMPLES["latency"]["aggregated"]["append_entries"]
+    for value, count in ((5, 9), (1e300, 0)):
+        fake.wait(1)
+        fake.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": value}})
+        fake.frame("node1", "latency", {"aggregated": {"vote": stats, "append_entries": stats | {"count": count}}})
+    states = fake.monitor.series.of_kinds("gauge", "rpc_range")
+    assert {key.name for key, series in states if series.is_lasting} == {"vote"}
+
+
+async def test_saved_part_has_the_history_of_a_chosen_metric(tmp_path: Path) -> None:
+    fake = await begin(tmp_path / "whole.journal")
+    fake.go_live()
+    since_ns = fake.now_ns + 50 * NS
+    choose_metrics(fake.monitor.series, fake.monitor.state, ("m99",))
+    for value in range(80):
+        fake.frame(
+            "node1", "custom_metrics", {f"m{number}": {"type": "gauge", "value": value} for number in range(100)}
+        )
+        go_on(fake, 5)
+    path = await written(fake)
+    await fake.monitor.close_recording()
+    save(path, part := tmp_path / "part.helios", fake.now_ns, since_ns=since_ns, until_ns=since_ns + 50 * NS)
+    series = (await open_replay(part, fake.monitor.config)).series.get(SeriesKey("gauge", "m99", "value", "node1"))
+    assert series is not None
+    assert set(series.values) >= set(range(10, 20))
