@@ -32,8 +32,8 @@ from functools import partial
 from helios_desktop.cli.main import main
 from helios_desktop.qt.graphs import time_range
 
-# The usual range of the graphs. In the first ten minutes it is shorter, and they move faster.
-time_range._STEPS_S = time_range._STEPS_S[time_range._STEPS_S.index(600):]
+# The usual range of the graphs. In the first five minutes it is shorter, and they move faster.
+time_range._STEPS_S = ()
 
 settled_s, seconds, *arguments = sys.argv[1:]
 
