@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.graphs.definitions import standard_graphs
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
@@ -28,6 +29,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.playback.notes_dialog import NotesDialog
@@ -115,6 +117,12 @@ async def _compare(stage: Stage) -> QWidget:
     assert isinstance(source, Monitor)
     CompareDialog(stage.window, source, Tasks(lambda _error: None)).open()
     return await stage.find(CompareDialog)
+
+
+async def _threshold(stage: Stage) -> QWidget:
+    latency, *_ = standard_graphs()
+    ThresholdDialog(latency, stage.window).open()
+    return await stage.find(ThresholdDialog)
 
 
 def _asked(question: Question) -> Find:
@@ -304,5 +312,6 @@ SHOWN: Final = (
     Panel(DIALOGS, "Save a recording", SaveDialog, _opened("recording.save", SaveDialog), SOME),
     Panel(DIALOGS, "Incident report", SaveDialog, _opened("recording.report", SaveDialog), frozenset({"live"})),
     Panel(DIALOGS, "Export", ExportDialog, _export, SOME),
+    Panel(DIALOGS, "Threshold", ThresholdDialog, _threshold, frozenset({"live"})),
     Panel(DIALOGS, "Time range", RangeDialog, _opened("graphs.range", RangeDialog), frozenset({"live"})),
 )
