@@ -1,4 +1,4 @@
-"""Writes the final incidents and the alerts of each kept recording to a text file beside it."""
+"""Writes the final incidents, the alerts and the live verdicts of each kept recording to a text file beside it."""
 
 from pathlib import Path
 from typing import Final

@@ -9,6 +9,7 @@ from typing import Any
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.timestamps import NS
 
@@ -145,10 +146,11 @@ class Notification:
 
 @dataclass(frozen=True)
 class History:
-    """Both are in order of time."""
+    """All are in order of time. `verdicts` has a line for each change of what the monitor said about the present."""
 
     incidents: tuple[FinalIncident, ...] = ()
     notifications: tuple[Notification, ...] = ()
+    verdicts: tuple[str, ...] = ()
 
     @property
     def faults(self) -> list[FinalFault]:
@@ -172,13 +174,25 @@ class History:
     def text(self, truth: Sequence[str]) -> str:
         """Return the history for a reviewer, below the lines of the truth."""
         alerts = [f"{news.at:z.0f} s, {news.level}: {news.text}" for news in self.notifications]
-        parts = {"Truth": truth, "Incidents": list(self._incident_lines()), "Alerts": alerts}
+        parts = {"Truth": truth, "Incidents": list(self._incident_lines()), "Alerts": alerts, "Verdicts": self.verdicts}
         return "\n".join("\n  ".join([title, *(lines or ["none"])]) + "\n" for title, lines in parts.items())
 
     def _incident_lines(self) -> Iterator[str]:
         for incident in self.incidents:
             yield f"{incident.times}: {incident.sentence}"
             yield from (f"  {part}" for part in (*incident.faults, *incident.outages))
+
+
+def _verdict(health: ClusterHealth) -> str:
+    """Return level, writes and leader, each member that is not reachable with its reason, and the causes."""
+    members = [
+        f"{member.reachability.value}: {member.reason.text.rstrip('.') if member.reason else node}"
+        for node, member in health.members.items()
+        if member.reachability is not Reachability.REACHABLE
+    ]
+    causes = sorted(f"{finding.cause}({', '.join(finding.nodes)})" for finding in health.findings)
+    cluster = f"{health.level.value}, writes {health.writes.value}, leader {health.leader or 'none'}"
+    return " | ".join([cluster, *members, *causes])
 
 
 class Collector:
@@ -189,6 +203,7 @@ class Collector:
         self._alerts = Alerts()
         self._incidents: dict[object, Incident] = {}
         self._notifications: list[Notification] = []
+        self._verdicts: list[tuple[float, str]] = []
 
     def add_tick(self, state: ClusterState, events: Sequence[Event], now_ns: int) -> None:
         """Add the state after a tick, and the events of that tick."""
@@ -199,11 +214,15 @@ class Collector:
         for alert in alerts:
             level = alert.severity.name.lower() if alert.until_ns is None else "resolved"
             self._notifications.append(Notification(at, level, alert.text, alert.nodes, alert.key))
+        verdict = _verdict(state.health)
+        if not self._verdicts or self._verdicts[-1][1] != verdict:
+            self._verdicts.append((at, verdict))
 
     def history(self) -> History:
         """Return all that was collected."""
         incidents = (self._read(incident.record(), incident.sentence) for incident in self._incidents.values())
-        return History(tuple(incidents), tuple(self._notifications))
+        verdicts = (f"{at:z.0f} s, {verdict}" for at, verdict in self._verdicts)
+        return History(tuple(incidents), tuple(self._notifications), tuple(verdicts))
 
     def _read(self, record: Mapping[str, Any], sentence: str) -> FinalIncident:
         faults = (

@@ -31,6 +31,7 @@ _CUT: Final = frozenset({"partitioned", "broken_link", "packet_loss"})
 CAUSES: Final = {
     **dict.fromkeys(("kill", "restart", "power_off"), _STOPPED),
     **dict.fromkeys(("partition", "drop_sent", "drop_received"), _CUT),
+    **dict.fromkeys(BLOCKED_KINDS, frozenset[str]()),
     "freeze": frozenset({"frozen"}),
     "slow_disk": frozenset({"slow_disk", "slow_replication"}),
     "loss": frozenset({"packet_loss", "broken_link", "slow_replication"}),
@@ -121,10 +122,12 @@ def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
     lost = {node for node, reachability in row.members.items() if reachability in LOST} - silent
     is_majority_lost = 2 * len(lost) > len(row.members)
     is_false = {"working": is_settled(truth.outages) or is_majority_lost, "stopped": not is_recent(truth.outages)}
+    disturbed = {node for node in row.members if is_recent(faults(node, *LOST_KINDS, "loss"))}
+    disturbed |= {node for node in silent if is_recent(faults(node, *BLOCKED_KINDS))}
     return checks.false_statements(
         row,
         is_writes_false=is_false.get(row.writes, False),
-        up=[node for node in row.members if not is_recent(faults(node, *LOST_KINDS, "loss"))],
+        up=row.members.keys() - disturbed,
         down=[node for node in row.members if is_settled(faults(node, *LOST_KINDS))],
     )
 
@@ -138,11 +141,9 @@ def _member_faults(truth: SequenceTruth) -> list[TrueFault]:
 
 
 def _faults_behind(truth: SequenceTruth, claimed: FinalFault) -> list[TrueFault]:
-    return [
-        fault
-        for fault in _member_faults(truth)
-        if claimed.node in ("", fault.node) and fault.overlaps(claimed, REPORT_S)
-    ]
+    # That a node is not responding is also true if only its gateway has failed.
+    faults = truth.faults if claimed.cause == "silent" else _member_faults(truth)
+    return [fault for fault in faults if claimed.node in ("", fault.node) and fault.overlaps(claimed, REPORT_S)]
 
 
 def _true_causes(truth: SequenceTruth, claimed: FinalFault) -> frozenset[str]:

@@ -3,6 +3,9 @@
 The PySyncObj nodes (0.3.17) sent only the guide's messages. They had a heartbeat of 200 ms and an election timeout of
 3 to 5 s. Their truth is from a client that wrote twice per second, or in an idle cluster asked for a majority.
 
+`sidecar-NAME` is hashicorp/raft in Nomad 1.11.3, with a `NodeGateway` in a process of its own beside each node. While a
+node is dead, its gateway sends `error` in place of each status. `gateway_refused` is any fault of a gateway alone.
+
 The Go nodes had one write per second (ten in `go-snapshot-under-load`), a heartbeat of 200 ms and an election
 timeout of 1.5 s. Their truth is from their logs, and their times count from the start of the run.
 """
