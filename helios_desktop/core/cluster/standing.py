@@ -13,8 +13,8 @@ from helios_desktop.core.cluster.health.commits import MAX_GAP_NS, PAUSE_NS
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import ELECTION_NS
 from helios_desktop.core.cluster.health.nodes import collect_nodes
-from helios_desktop.core.cluster.health.outages import track_majority
 from helios_desktop.core.cluster.health.signs import BLOCKED_NS, JITTER_NS, MIN_BACKLOG
+from helios_desktop.core.cluster.health.write_history import track_majority
 from helios_desktop.core.cluster.health.writes import idle_ns, idle_text
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Outdated
 from helios_desktop.core.model.health import ClusterHealth, Health, Reason, Writes

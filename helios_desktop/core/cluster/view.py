@@ -17,10 +17,11 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership, election_time_ns, find_leadership
 from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
-from helios_desktop.core.cluster.health.outages import track_majority, track_progress, track_verdict, update_outages
+from helios_desktop.core.cluster.health.outages import update_outages
 from helios_desktop.core.cluster.health.proved import assess_from_logs, proved_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
+from helios_desktop.core.cluster.health.write_history import track_majority, track_progress, track_verdict
 from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.incidents.grouping import refresh_outages, update_incidents
 from helios_desktop.core.cluster.ingest.inferred_events import inferred

@@ -82,13 +82,13 @@ def _bands_of(period: Period) -> Iterator[Band]:
 @lru_cache(maxsize=16)
 def _ended_bands(outages: tuple[Outage, ...], first_ns: int) -> list[Band]:
     """They are kept from frame to frame: a bad night has thousands."""
-    return [_outage_band(outage, first_ns, outage.ended_ns or outage.lasted_ns, False) for outage in outages]
+    return [_outage_band(outage, first_ns, outage.ended_ns or outage.lasted_until_ns, False) for outage in outages]
 
 
 def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:
     end_ns = min(outage.ended_ns or last_ns, last_ns)
     is_going_on = outage.ended_ns is None and (is_stopped or (outage.is_probable and outage.is_lasting))
-    proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_ns, end_ns)
+    proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_until_ns, end_ns)
     is_likely = outage.is_probable and (outage.is_lasting or outage.shortest_ns > 0)
     is_red = (outage.is_certain or is_likely) and proved_ns[0] <= proved_ns[1]
     return Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)

@@ -13,7 +13,7 @@ from msgspec import Struct
 from helios_desktop.core.model.event_types import SUBSCRIPTIONS, Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, plain_numbers, two_digits
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.legacy_incident import upgraded_incident
+from helios_desktop.core.model.legacy_incident import upgraded_incident, upgraded_outages
 from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import members_text, plural, sorted_names
@@ -467,7 +467,9 @@ def restore_fact(stored: StoredFact) -> Fact:
     known: Any = _FACT_TYPES.get(stored.type)
     if known is None:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")
-    body = _encode(upgraded_incident(msgspec.json.decode(stored.body))) if known is Incident else stored.body
+    body = bytes(stored.body)
+    if known is Incident:
+        body = upgraded_outages(_encode(upgraded_incident(msgspec.json.decode(body))))
     fact: Fact = msgspec.json.decode(body, type=known)
     return fact
 

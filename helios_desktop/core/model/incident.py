@@ -1,10 +1,10 @@
 """An incident: what happened, to which members, why, for how long, and whether it is over."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from enum import StrEnum
 from typing import Annotated, Final, Self
 
-from msgspec import Meta, Struct
+from msgspec import Meta, Struct, field
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
@@ -32,16 +32,23 @@ _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different dat
 """For the causes whose names do not fit after "probably"."""
 
 
+class Certainty(StrEnum):
+    """How sure it is that an outage hit the whole cluster."""
+
+    PROVED = "proved"
+    PROBABLE = "probable"  # so many members did not respond to the monitor that the rest is no quorum
+    LOCAL = "local"  # the observed members could not write, but the others could form a quorum
+
+
 class Outage(Struct, frozen=True, gc=False):
     """A time in which the cluster could not write. It is measured once, and shown the same everywhere.
 
     Attributes:
         began_ns: The earliest and the latest possible start, in nanoseconds since the epoch.
-        lasted_ns: The time until which the outage certainly lasted. This is not a duration.
+        lasted_until_ns: The time until which the outage certainly lasted.
         ended_ns: The time by which the outage was over; None while it lasts.
         is_leaderless: There was no leader. Otherwise there was a leader, which committed nothing.
-        is_proved: False if the outage is only known for the observed members, while the others could form a quorum.
-        is_probable: It is not proved, but so many members did not respond to the monitor that the rest is no quorum.
+        certainty: Whether the outage is proved for the whole cluster.
         is_begin_seen: False if the outage may have begun before `began_ns`, when the monitor could not see the cluster.
         had_leader: There was a leader for seconds of the outage, even if it ended with an election.
         is_refused: An alarm refused the writes. They are still committed to the log, but not applied.
@@ -51,17 +58,26 @@ class Outage(Struct, frozen=True, gc=False):
     """
 
     began_ns: tuple[EpochNs, EpochNs]
-    lasted_ns: int
+    lasted_until_ns: EpochNs = field(name="lasted_ns")
     ended_ns: EpochNs | None = None
     is_leaderless: bool = False
-    is_proved: bool = True
+    certainty: Certainty = Certainty.PROVED
     is_begin_seen: bool = True
     had_leader: bool = False
     is_refused: bool = False
     is_unapplied: bool = False
     may_be_over: bool = False
     earlier_ns: int = 0
-    is_probable: bool = False
+
+    @property
+    def is_proved(self) -> bool:
+        """Whether the outage is proved for the whole cluster."""
+        return self.certainty is Certainty.PROVED
+
+    @property
+    def is_probable(self) -> bool:
+        """Whether the outage is a guess, because too many members did not respond."""
+        return self.certainty is Certainty.PROBABLE
 
     @property
     def is_lasting(self) -> bool:
@@ -94,8 +110,8 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def shortest_ns(self) -> int:
-        """The outage's minimum duration: from its latest possible start to `lasted_ns`, and never negative."""
-        return max(0, self.lasted_ns - self.began_ns[1])
+        """The outage's minimum duration: from its latest possible start to `lasted_until_ns`, and never negative."""
+        return max(0, self.lasted_until_ns - self.began_ns[1])
 
     @property
     def longest_ns(self) -> int | None:
@@ -145,6 +161,14 @@ class Outage(Struct, frozen=True, gc=False):
             "proved": self.is_proved,
         }
 
+    def after(self, earlier: Sequence["Outage"]) -> Self:
+        """Return this outage so that it does not overlap the last of `earlier`. Its longest duration stays the same."""
+        ended_ns = (earlier[-1].ended_ns or 0) if earlier else 0
+        earliest_ns, latest_ns = self.began_ns
+        if earliest_ns >= ended_ns:
+            return self
+        return replace(self, began_ns=(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
+
     def among(self, count: int) -> str:
         """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`.
 
@@ -156,7 +180,7 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def effect(self) -> str:
         """The outage's effect on writes, as a clause such as `writes were stopped` or `writes may have paused`."""
-        if not (self.is_proved or self.is_probable):
+        if self.certainty is Certainty.LOCAL:
             return "the observed members could not write"
         if self.is_lasting:
             return f"writes {'have been' if self.for_text else 'are'} {self.verb}"
@@ -529,7 +553,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             for fault in self.faults
         )
         outages = (
-            replace(outage, ended_ns=outage.lasted_ns, is_begin_seen=False)  # which leaves it without an upper limit
+            replace(
+                outage, ended_ns=outage.lasted_until_ns, is_begin_seen=False
+            )  # which leaves it without an upper limit
             if outage.ended_ns is None and outage.shortest_ns
             else outage
             for outage in self.outages
@@ -593,7 +619,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """
         outage = self.outage
         is_about_data = any(fault.cause in _ABOUT_DATA for fault in self.faults)
-        if outage is None or not (outage.is_proved or outage.is_probable) or is_about_data:
+        if outage is None or outage.certainty is Certainty.LOCAL or is_about_data:
             return ""
         if outage.ended_ns is None:
             is_lasting = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged

@@ -1,16 +1,22 @@
-"""Reads the incidents that 0.2.0 has stored. Each had one cause, and kept only its longest outage."""
+"""Reads the incidents and outages that earlier versions have stored.
 
+An incident of 0.2.0 had one cause, and kept only its longest outage. Until 0.6.0, two flags said how certain that was.
+"""
+
+import re
 from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta, Struct
 
 from helios_desktop.core.model.formatting import length_text
-from helios_desktop.core.model.incident import Fault
+from helios_desktop.core.model.incident import Certainty, Fault
 from helios_desktop.core.model.timestamps import NS
 
 _MAX_COPIED_BYTES: Final = 1_000_000
 """Each member gets a copy of the cause and the detail. A manipulated file could fill the memory with them."""
+_UNPROVED_OUTAGE: Final = re.compile(rb'"is_proved":false(?=,"is_begin_seen":([^{}]{0,300}))')
+"""Cannot match inside a JSON string, whose quotes are escaped."""
 _Natural = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 
@@ -67,3 +73,16 @@ def upgraded_incident(stored: object) -> object:
             "has_duration": "{duration}" in past,
         },
     }
+
+
+def upgraded_outages(stored: bytes) -> bytes:
+    """Return stored JSON with a `certainty` in each outage that has `is_proved` and `is_probable` instead.
+
+    This works on the text, because decoding each checkpoint twice would slow down every step in time.
+    """
+
+    def certainty(match: re.Match[bytes]) -> bytes:
+        is_probable = b'"is_probable":true' in match[1]
+        return f'"certainty":"{Certainty.PROBABLE if is_probable else Certainty.LOCAL}"'.encode()
+
+    return _UNPROVED_OUTAGE.sub(certainty, stored)

@@ -26,7 +26,7 @@ def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], Ep
 DURATIONS: Final = frozenset(
     {
         *("by_ns", "contact_timeout_ns", "new_uptime_ns", "offset_error_ns", "old_uptime_ns", "rtt_ns"),
-        *("lingers_ns", "status_period_ns", "uptime_ns"),
+        *("earlier_ns", "lingers_ns", "status_period_ns", "uptime_ns"),
     }
 )
 """Fields in nanoseconds that are not times. Every other field whose name ends in `_ns` is a time."""

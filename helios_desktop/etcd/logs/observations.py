@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import CALM_NS, NOTICEABLE_S, Outage
+from helios_desktop.core.model.incident import CALM_NS, NOTICEABLE_S, Certainty, Outage
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -196,13 +196,13 @@ def _outage_fault(
 ) -> tuple[LoggedFault, Outage]:
     """Return an outage, and the effect that it is shown as until a cause is found."""
     since_ns = logged.began_ns[1]
-    lasted_ns, ended_ns = logged.ended_ns or (since_ns, None)
+    lasted_until_ns, ended_ns = logged.ended_ns or (since_ns, None)
     outage = Outage(
         logged.began_ns,
-        lasted_ns,
+        lasted_until_ns,
         ended_ns,
         is_leaderless=not logged.is_refused,
-        is_proved=logged.is_proved,
+        certainty=Certainty.PROVED if logged.is_proved else Certainty.LOCAL,
         is_refused=logged.is_refused,
         is_begin_seen=logged.is_end_seen,  # either makes its duration a lower bound
     )

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.legacy_incident import upgraded_outages
 from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import (
@@ -97,7 +98,7 @@ def _read(
     if observation.kind is not Kind.LOG:
         return Reading(memory, report)
     try:
-        said = _decode(observation.text).conclusion
+        said = _decode(upgraded_outages(observation.text.encode(errors="replace"))).conclusion
     except DECODE_ERRORS:
         return Reading(memory, report, is_malformed=True)
     if said.begins is not None and not (_is_plausible(said.begins) and len(report.conditions) < _MAX_CONDITIONS):
@@ -125,7 +126,7 @@ def _is_plausible(condition: ProvedCondition) -> bool:
     """Return whether the condition's times and texts can be shown. A recording can come from anyone."""
     times_ns = [condition.since_ns]
     if (outage := condition.outage) is not None:
-        times_ns += (*outage.began_ns, outage.lasted_ns, outage.ended_ns)
+        times_ns += (*outage.began_ns, outage.lasted_until_ns, outage.ended_ns)
     text = plain_numbers("".join((condition.text, condition.detail, *condition.nodes)))
     has_times = all(0 <= at_ns < _LAST_NS for at_ns in times_ns if at_ns is not None)
     return has_times and text.isprintable() and len(condition.nodes) <= MAX_MEMBERS

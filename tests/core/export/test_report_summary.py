@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, summarize_range
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
+from helios_desktop.core.model.incident import Certainty, Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
 from helios_desktop.core.model.timestamps import NS
@@ -58,7 +58,7 @@ def test_longest_outage_is_the_title() -> None:
 
 
 def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
-    outage = Outage((ns(100), ns(101)), ns(END_S), is_proved=False)
+    outage = Outage((ns(100), ns(101)), ns(END_S), certainty=Certainty.LOCAL)
     found = summary_of(incident("unreachable", "node2", 100, outages=(outage,)))
     title, reason = headline(found)
     assert title == f"The observed members could not write for {outage.text}"

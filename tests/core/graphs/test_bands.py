@@ -4,7 +4,7 @@ from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.event import Gap
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -28,7 +28,7 @@ def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
 
 
 def test_only_the_certain_part_of_an_outage_of_the_whole_cluster_is_proved() -> None:
-    outages = Outage((8, 11), 14, 17), Outage((20, 21), 25, 26, is_proved=False), Outage((30, 31), 33)
+    outages = Outage((8, 11), 14, 17), Outage((20, 21), 25, 26, certainty=Certainty.LOCAL), Outage((30, 31), 33)
     assert [(*band[:2], band.proved_ns) for band in bands_of(ClusterState(now_ns=40, outages=outages))] == [
         (8, 17, (11, 14)),
         (20, 26, None),
@@ -80,14 +80,14 @@ def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -
 
 def test_probable_outage_is_red_unless_it_may_have_taken_no_time() -> None:
     times = ((8, 11), 14, 17), ((20, 21), 21, 26), ((30, 31), 31, None)
-    outages = tuple(Outage(began, lasted, ended, is_proved=False, is_probable=True) for began, lasted, ended in times)
+    outages = tuple(Outage(began, lasted, ended, certainty=Certainty.PROBABLE) for began, lasted, ended in times)
     found = bands_of(ClusterState(now_ns=40, outages=outages))
     assert [band.proved_ns for band in found] == [(11, 14), None, (31, 40)]
     assert found[-1].text == "writes probably stopped"
 
 
 def test_probable_outage_that_may_be_over_is_red_only_as_far_as_it_was_seen() -> None:
-    outage = Outage((8, 11), 14, is_proved=False, is_probable=True, may_be_over=True)
+    outage = Outage((8, 11), 14, certainty=Certainty.PROBABLE, may_be_over=True)
     assert bands_of(ClusterState(now_ns=40, outages=(outage,))) == [Band(8, 40, outage, (11, 14))]
 
 

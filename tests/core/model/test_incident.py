@@ -3,19 +3,19 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.timestamps import NS
 from tests.support.incidents import incident_of
 
-OUTAGE = Outage((10 * NS, 11 * NS), lasted_ns=40 * NS, ended_ns=41 * NS)
+OUTAGE = Outage((10 * NS, 11 * NS), lasted_until_ns=40 * NS, ended_ns=41 * NS)
 
 
 @pytest.mark.parametrize(
     ("outage", "effect"),
     [
         (OUTAGE, "writes were stopped"),
-        (replace(OUTAGE, is_proved=False, is_probable=True), "writes were probably stopped"),
-        (replace(OUTAGE, is_proved=False), "the observed members could not write"),
+        (replace(OUTAGE, certainty=Certainty.PROBABLE), "writes were probably stopped"),
+        (replace(OUTAGE, certainty=Certainty.LOCAL), "the observed members could not write"),
     ],
 )
 def test_effect_of_an_outage_says_how_certain_it_is(outage: Outage, effect: str) -> None:

@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import StoredFact, restore_fact
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Certainty, Incident, Outage
 from helios_desktop.core.model.observation import tick
 from tests.support.fold_driver import NS, three_live
 
@@ -70,3 +70,23 @@ def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
         for incident in incidents:
             assert incident_row(incident, state.now_ns).incident.record()
             assert describe_incident(incident, state, None).period
+
+
+@pytest.mark.parametrize(
+    ("flags", "certainty"),
+    [
+        ({"is_proved": True, "is_begin_seen": True, "is_probable": False}, Certainty.PROVED),
+        ({"is_proved": False, "is_begin_seen": True, "earlier_ns": 0, "is_probable": True}, Certainty.PROBABLE),
+        ({"is_proved": False, "is_begin_seen": True, "is_probable": False}, Certainty.LOCAL),
+        ({"is_proved": False, "is_begin_seen": True}, Certainty.LOCAL),
+    ],
+)
+def test_stored_outage_keeps_its_certainty(flags: dict[str, object], certainty: Certainty) -> None:
+    outage = {"began_ns": [1, 2], "lasted_ns": 3, **flags}
+    quoted = msgspec.json.encode(outage).decode()
+    fault = {"cause": "silent", "since_ns": 1, "is_probable": True, "detail": quoted}
+    stored = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
+    restored = restore_fact(StoredFact("Incident", msgspec.Raw(stored)))
+    assert isinstance(restored, Incident)
+    assert restored.outages == (Outage((1, 2), 3, certainty=certainty),)
+    assert restored.main.detail == quoted

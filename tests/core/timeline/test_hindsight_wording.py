@@ -8,7 +8,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.incident import Span
+from helios_desktop.core.model.incident import Certainty, Span
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight, is_loss
@@ -74,11 +74,13 @@ def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: 
         ({"is_leaderless": True}, "There was no leader.", "Writes were stopped", Writes.STOPPED),
         ({"is_leaderless": True, "had_leader": True}, LED, "Writes were stopped", Writes.STOPPED),
         ({"is_refused": True}, LED, "Writes were refused", Writes.STOPPED),
-        ({"is_proved": False, "is_probable": True}, LED, "Writes were probably stopped", Writes.UNKNOWN),
-        ({"is_proved": False}, LED, "The observed members could not write", Writes.UNKNOWN),
+        ({"certainty": Certainty.PROBABLE}, LED, "Writes were probably stopped", Writes.UNKNOWN),
+        ({"certainty": Certainty.LOCAL}, LED, "The observed members could not write", Writes.UNKNOWN),
     ],
 )
-def test_outage_claims_only_what_is_proved(fields: dict[str, bool], leader: str, headline: str, writes: Writes) -> None:
+def test_outage_claims_only_what_is_proved(
+    fields: dict[str, object], leader: str, headline: str, writes: Writes
+) -> None:
     health = told(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
     assert (health.level, health.writes) == (Health.CRITICAL, writes)
     assert (health.headline, health.detail) == (headline, f"{leader} {headline}.")
@@ -177,7 +179,7 @@ def test_cause_that_was_found_later_replaces_the_recorded_silence(cause: str, te
     ("since_s", "text"), [(NOW + 1, "Writes may have paused."), (NOW - 1, "Writes were probably stopped.")]
 )
 def test_outage_that_still_lasts_is_in_the_past_tense(since_s: int, text: str) -> None:
-    row = outage(since_s, NOW + 9, is_proved=False, is_probable=True)
+    row = outage(since_s, NOW + 9, certainty=Certainty.PROBABLE)
     assert row.outage is not None
     lasting = replace(row, outage=replace(row.outage, ended_ns=None), is_lasting=True)
     assert told(lasting).health.writes_text == text

@@ -21,7 +21,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage, Span, Votes
+from helios_desktop.core.model.incident import Certainty, Ending, Fault, Incident, Outage, Span, Votes
 from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.context import Context
@@ -29,8 +29,8 @@ from helios_desktop.core.timeline.faults import rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
 
 OUTAGE = Outage((100 * NS, 100 * NS), 120 * NS, 120 * NS)
-ONGOING, UNPROVED = replace(OUTAGE, ended_ns=None), replace(OUTAGE, is_proved=False)
-PAUSE, MINORITY = replace(OUTAGE, lasted_ns=100 * NS), Votes(1, 3, 2)
+ONGOING, UNPROVED = replace(OUTAGE, ended_ns=None), replace(OUTAGE, certainty=Certainty.LOCAL)
+PAUSE, MINORITY = replace(OUTAGE, lasted_until_ns=100 * NS), Votes(1, 3, 2)
 
 
 def fault(node: str = "a", since_s: int = 100, until_s: int | None = 120, cause: str = "stopped", **more: Any) -> Fault:
@@ -124,7 +124,7 @@ def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
         ),
         (incident(fault(until_s=None), outage=ONGOING), "outage", "Writes are stopped. a is stopped."),
         (
-            incident(fault(until_s=None), outage=replace(ONGOING, is_proved=False, is_probable=True), votes=MINORITY),
+            incident(fault(until_s=None), outage=replace(ONGOING, certainty=Certainty.PROBABLE), votes=MINORITY),
             "outage",
             "Writes are probably stopped. a is stopped.",
         ),
@@ -142,7 +142,7 @@ def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, k
 
 
 def test_unproved_outage_counts_if_it_took_time_and_a_majority_was_lost() -> None:
-    cases = (UNPROVED, MINORITY), (UNPROVED, Votes(2, 3, 2)), (replace(PAUSE, is_proved=False), MINORITY)
+    cases = (UNPROVED, MINORITY), (UNPROVED, Votes(2, 3, 2)), (replace(PAUSE, certainty=Certainty.LOCAL), MINORITY)
     found = [rows(incident(fault(), outage=outage, votes=votes))[-1].severity for outage, votes in cases]
     assert found == [Severity.CRITICAL, Severity.WARNING, Severity.NOTICE]
 

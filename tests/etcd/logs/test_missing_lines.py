@@ -149,8 +149,8 @@ def _judge_outage(case: str, outage: LoggedOutage, end_ns: int) -> str:
     for true, (began, _ended) in zip(outages, TRUTHS[case].outages, strict=True):
         is_part = true.began_ns[1] <= outage.began_ns[1] <= (true.ended_ns or (0, NEVER))[1]
         if is_part or contains(outage.began_ns, began):
-            lasted_ns = outage.ended_ns[0] if outage.ended_ns else end_ns
-            return "outage too long" if true.ended_ns and lasted_ns > true.ended_ns[1] + NS else ""
+            lasted_until_ns = outage.ended_ns[0] if outage.ended_ns else end_ns
+            return "outage too long" if true.ended_ns and lasted_until_ns > true.ended_ns[1] + NS else ""
     return "invented outage"
 
 

@@ -51,7 +51,7 @@ def assess_from_logs(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHe
 
 def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], outage: Outage | None) -> Leadership:
     """Return the latest leader that a member names, unless it is lost or knows that it no longer leads."""
-    if outage is not None and (outage.ended_ns is None or evidence.now_ns < outage.lasted_ns):
+    if outage is not None and (outage.ended_ns is None or evidence.now_ns < outage.lasted_until_ns):
         return Leadership(False if outage.is_proved else None)
     # What was said before an outage is about the leader that was lost.
     since_ns = 0 if outage is None else outage.began_ns[1]
@@ -111,8 +111,8 @@ def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
     updated = {outage_key(outage): outage for outage in known[-_MAX_OVERLAPPING:]}
     for key, outage in present.items():
         is_over = outage.ended_ns is not None and outage.ended_ns <= now_ns
-        lasted_ns = now_ns if outage.ended_ns is None else min(outage.lasted_ns, now_ns)
-        updated[key] = outage if is_over else replace(outage, lasted_ns=lasted_ns, ended_ns=None)
+        lasted_until_ns = now_ns if outage.ended_ns is None else min(outage.lasted_until_ns, now_ns)
+        updated[key] = outage if is_over else replace(outage, lasted_until_ns=lasted_until_ns, ended_ns=None)
     return (*known[:-_MAX_OVERLAPPING], *updated.values())[-MAX_SPANS:]
 
 

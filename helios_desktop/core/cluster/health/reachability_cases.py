@@ -166,7 +166,7 @@ def _isolated(member: _Member) -> MemberHealth | None:
         since_ns = min(since_ns, contact.observation.received_ns - contact.silent_ns)
     # While nobody had a leader, its role said nothing about this member.
     shared = (outage for outage in evidence.state.outages[-1:] if outage.is_leaderless and outage.is_proved)
-    since_ns = max([since_ns, *(outage.lasted_ns - _PEERS_REPORT_NS for outage in shared)])
+    since_ns = max([since_ns, *(outage.lasted_until_ns - _PEERS_REPORT_NS for outage in shared)])
     return member.has(Reachability.PARTITIONED, "has no leader although the others have one", member.own, since_ns)
 
 

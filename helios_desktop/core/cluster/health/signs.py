@@ -105,7 +105,7 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
     return (median_low(statuses), median_low(measurements)) if len(statuses) == 6 and len(measurements) == 3 else None
 
 
-def lately(evidence: Evidence, node: str) -> list[Measurement]:
+def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
     """Return the member's recent measurements, oldest first; none if the latest is not current.
 
     Recent means within `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, multiplied by the slowdown of polling.
@@ -121,7 +121,7 @@ def has_slow_syncs(evidence: Evidence, node: str) -> bool:
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
-    synced = (measurement for measurement in reversed(lately(evidence, node)) if measurement.syncs)
+    synced = (measurement for measurement in reversed(recent_measurements(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
     return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
 
@@ -165,7 +165,7 @@ def slow_wait_s(evidence: Evidence) -> float:
     return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
 
 
-def twice(evidence: Evidence, node: str, field: str) -> bool:
+def measured_twice(evidence: Evidence, node: str, field: str) -> bool:
     """Return whether the `Measurement` attribute named `field` is above 0 in the last two measurements of `node`."""
     last = evidence.measurements(node)[-2:]
     return len(last) == 2 and all(getattr(measurement, field) for measurement in last)
@@ -179,7 +179,7 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
-    if not twice(evidence, node, "failed"):
+    if not measured_twice(evidence, node, "failed"):
         return False
     before, last = (measurement.pending for measurement in evidence.measurements(node)[-2:])
     in_flight = max(1, _IN_FLIGHT_S * _applied_per_s(statuses_of(evidence, node)))
@@ -203,7 +203,9 @@ def why_blocked(evidence: Evidence, node: str) -> str:
         return "is stopped"
     measurements = evidence.measurements(node)
     if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
-        return "" if _was_late(evidence) and not twice(evidence, node, "pending") else "does not answer requests"
+        return (
+            "" if _was_late(evidence) and not measured_twice(evidence, node, "pending") else "does not answer requests"
+        )
     if evidence.has_no_leader(node):
         # Waiting is only useful if the end of a normal election would be reported meanwhile.
         can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
@@ -218,7 +220,7 @@ def why_blocked(evidence: Evidence, node: str) -> str:
     standing = unchanged_statuses(statuses, "applied_index")
     if _stood_ns(evidence, standing) < blocked_ns:
         return ""
-    if (standing[0].unapplied and standing[1].unapplied) or twice(evidence, node, "pending"):
+    if (standing[0].unapplied and standing[1].unapplied) or measured_twice(evidence, node, "pending"):
         return "applies nothing, although writes are pending"
     if standing[0].role is Role.LEADER:
         return "has no majority" if _has_lost_majority(evidence, node) else ""
@@ -262,7 +264,9 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
     if standing[0].log_end is not None and standing[0].log_end < commit_index:
         return True
     waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
-    return _stood_ns(evidence, standing if twice(evidence, node, "pending") else waiting) >= evidence.paced(STOPPED_NS)
+    return _stood_ns(evidence, standing if measured_twice(evidence, node, "pending") else waiting) >= evidence.paced(
+        STOPPED_NS
+    )
 
 
 def has_waiting(evidence: Evidence, node: str) -> bool:

@@ -104,35 +104,37 @@ class _Facts:
         return latest is not None and bool(latest.alarms)
 
     @cached_property
-    def hopeful(self) -> Mapping[str, Sequence[Measurement]]:
+    def untroubled_measurements(self) -> Mapping[str, Sequence[Measurement]]:
         """The last measurements of the voters, if a quorum runs, with a leader, and no write has failed; or none."""
         evidence = self.evidence
-        lately = {node: found for node in evidence.voters if (found := signs.lately(evidence, node))}
-        has_failed = any(measurement.failed for found in lately.values() for measurement in found)
-        is_hopeless = has_failed or len(lately) < evidence.quorum or any(map(evidence.has_no_leader, evidence.valid))
-        return {} if is_hopeless else lately
+        recent = {node: found for node in evidence.voters if (found := signs.recent_measurements(evidence, node))}
+        has_failed = any(measurement.failed for found in recent.values() for measurement in found)
+        has_trouble = has_failed or len(recent) < evidence.quorum or any(map(evidence.has_no_leader, evidence.valid))
+        return {} if has_trouble else recent
 
     @cached_property
     def slow_syncers(self) -> tuple[str, ...]:
         """The voters with slow syncs, if each quorum has one. Their statuses wait too, so only syncs show progress."""
-        slow = tuple(node for node in sorted_names(self.hopeful) if signs.has_slow_syncs(self.evidence, node))
+        slow = tuple(
+            node for node in sorted_names(self.untroubled_measurements) if signs.has_slow_syncs(self.evidence, node)
+        )
         return slow if self.evidence.lacks_quorum_without(len(slow)) else ()
 
     @cached_property
-    def few_just_wait(self) -> bool:
+    def is_too_early_to_tell(self) -> bool:
         """One or two writes wait, and not for long. Only their end tells a slow disk from one that hangs."""
-        lately = self.hopeful.values()
+        recent = self.untroubled_measurements.values()
         has_begun = any(
-            found[-1].pending and not all(old.pending and old.since_ns for old in found) for found in lately
+            found[-1].pending and not all(old.pending and old.since_ns for old in found) for found in recent
         )
-        return has_begun and sum(found[-1].pending for found in lately) < signs.MIN_WAITING
+        return has_begun and sum(found[-1].pending for found in recent) < signs.MIN_WAITING
 
     @property
     def leader_is_stuck(self) -> bool:
         """The leader gets no responses, or commits nothing although a majority responds."""
         evidence, leader = self.evidence, self.leadership.leader or ""
         is_stuck = signs.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
-        return (is_stuck or self.leadership.gets_no_responses) and not self.few_just_wait
+        return (is_stuck or self.leadership.gets_no_responses) and not self.is_too_early_to_tell
 
     @property
     def quorum_is_blocked(self) -> bool:
@@ -144,12 +146,14 @@ class _Facts:
         """There is no leader, and that has lasted longer than a normal election."""
         evidence = self.evidence
         is_cut_off = any(evidence.can_commit(node, evidence.cut_off_ns) is False for node in self.claimants)
-        return self.leadership.exists is False and (self.quorum_is_blocked or is_cut_off) and not self.few_just_wait
+        return (
+            self.leadership.exists is False and (self.quorum_is_blocked or is_cut_off) and not self.is_too_early_to_tell
+        )
 
     @cached_property
     def all_seen_are_blocked(self) -> bool:
         """Each voter that responds is blocked, and no write has been seen for a while, nor in the last statuses."""
-        is_quiet = self.quiet_ns > self.evidence.paced(signs.STOPPED_NS) and not self.few_just_wait
+        is_quiet = self.quiet_ns > self.evidence.paced(signs.STOPPED_NS) and not self.is_too_early_to_tell
         return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
 
     @property
@@ -162,7 +166,7 @@ class _Facts:
         last = next(reversed(evidence.state.outages), None)
         if last is None or last.ended_ns is not None or self.leadership.exists or not evidence.valid:
             return False
-        is_quiet = self.quiet_ns >= evidence.now_ns - last.lasted_ns and last.shortest_ns >= signs.STOPPED_NS
+        is_quiet = self.quiet_ns >= evidence.now_ns - last.lasted_until_ns and last.shortest_ns >= signs.STOPPED_NS
         return is_quiet and not any(is_steady_follower(evidence.valid[node], ELECTION_NS) for node in self.active)
 
     @property
@@ -212,7 +216,8 @@ class _Facts:
         if last is None or last.ended_ns is not None or (rises and rises[-1].at_ns > last.began_ns[1]):
             return False
         is_recent = (
-            not (last.is_leaderless or last.is_probable) and evidence.now_ns - last.lasted_ns <= evidence.cut_off_ns
+            not (last.is_leaderless or last.is_probable)
+            and evidence.now_ns - last.lasted_until_ns <= evidence.cut_off_ns
         )
         return is_recent or any(node in self.blocked for node in self.claimants)
 
@@ -426,14 +431,15 @@ def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[s
     free = [node for node in active if node not in blocked] or active
     if free and all(signs.is_behind(evidence, node) or signs.has_slow_syncs(evidence, node) for node in free):
         return tuple(free)
-    ends_ns = (outage.ended_ns or evidence.now_ns for outage in evidence.state.outages[-1:])
-    if any(evidence.now_ns - end_ns < evidence.paced(signs.REQUEST_TIMEOUT_NS) for end_ns in ends_ns):
-        return ()  # what fails now was sent during the outage
+    if evidence.state.outages:
+        ended_ns = evidence.state.outages[-1].ended_ns or evidence.now_ns
+        if evidence.now_ns - ended_ns < evidence.paced(signs.REQUEST_TIMEOUT_NS):
+            return ()  # what fails now was sent during the outage
     found = tuple(node for node in active if signs.piles_up(evidence, node) or signs.keeps_failing(evidence, node))
     if found or signs.waiting_s(evidence, active) < signs.slow_wait_s(evidence):
         return found
     # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
-    failing = tuple(node for node in active if signs.twice(evidence, node, "failed"))
+    failing = tuple(node for node in active if signs.measured_twice(evidence, node, "failed"))
     others = [node for node in active if node not in failing]
     is_local = failing and not any(
         measurement.pending for node in others for measurement in evidence.measurements(node)[-2:]

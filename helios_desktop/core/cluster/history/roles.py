@@ -146,7 +146,7 @@ def kept_since_ns(state: ClusterState) -> EpochNs | None:
 
 
 def _certain_until_ns(outage: Outage, state: ClusterState) -> int:
-    return state.now_ns if outage.ended_ns is None and state.health.has_leader is False else outage.lasted_ns
+    return state.now_ns if outage.ended_ns is None and state.health.has_leader is False else outage.lasted_until_ns
 
 
 def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> LeadershipInterval | None:

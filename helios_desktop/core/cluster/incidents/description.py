@@ -171,9 +171,11 @@ def describe_incident(
     if incident is not lasting and (outage := incident.outage) is not None and outage.ended_ns is None:
         # No event says that an outage goes on, but the graphs show it.
         same = (
-            other_outage.lasted_ns for other_outage in state.outages[-100:] if other_outage.began_ns == outage.began_ns
+            other_outage.lasted_until_ns
+            for other_outage in state.outages[-100:]
+            if other_outage.began_ns == outage.began_ns
         )
-        longer = replace(outage, lasted_ns=max([outage.lasted_ns, *same]))
+        longer = replace(outage, lasted_until_ns=max([outage.lasted_until_ns, *same]))
         incident = replace(incident, outages=tuple(longer if own is outage else own for own in incident.outages))
     since_ns, over_ns = incident.since_ns, incident.over_ns
     is_lasting = incident is lasting and over_ns is None

@@ -103,7 +103,7 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
         return max(episodes, key=lambda episode: max(map(overlap_ns, episode)))
 
     spans = [(nearest(span.since_ns, span.until_ns), span) for span in incident.spans]
-    outages = [(nearest(outage.began_ns[1], outage.lasted_ns), outage) for outage in incident.outages]
+    outages = [(nearest(outage.began_ns[1], outage.lasted_until_ns), outage) for outage in incident.outages]
     pieces = (
         replace(
             incident if faults is episodes[-1] else replace(incident, is_closed=True, new_leader=None),

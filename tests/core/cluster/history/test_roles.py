@@ -6,7 +6,7 @@ from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, MAX_ROLE_
 from helios_desktop.core.cluster.history.roles import leadership_intervals, role_intervals, unknown_ns
 from helios_desktop.core.cluster.state import MAX_SPANS, BlindSpan, ClusterState, LeadershipSpan, NodeState
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
-from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, three_live
@@ -212,7 +212,7 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
     state = ClusterState(
         now_ns=40,
         leaderships=(LeadershipSpan("node1", 1, 0, 12), LeadershipSpan("node2", 2, 17, 30)),
-        outages=(outage, Outage((20, 21), 25, 26), Outage((30, 31), 35, is_leaderless=True, is_proved=False)),
+        outages=(outage, Outage((20, 21), 25, 26), Outage((30, 31), 35, is_leaderless=True, certainty=Certainty.LOCAL)),
         blind_spans=(BlindSpan(37),),
     )
     assert [(item.leader, item.is_known, item.until_ns, item.outage) for item in leadership_intervals(state)] == [

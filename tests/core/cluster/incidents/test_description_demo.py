@@ -127,4 +127,4 @@ def test_time_without_a_leader_lasts_until_a_stopped_member_is_started() -> None
     started_ns = demo.cluster.time_ns()
     demo.cluster.inject(Start(follower))
     demo.run(10)
-    assert demo.state.outages[-1].lasted_ns >= started_ns
+    assert demo.state.outages[-1].lasted_until_ns >= started_ns

@@ -1,0 +1,90 @@
+"""Keeps the `WriteHistory`: when writes were seen, when a leader had its majority, and when writes were slow."""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.commits import is_busy
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.writes import KEPT_RISES, WriteVerdict
+from helios_desktop.core.cluster.state import ObserverState, Rise, WriteHistory
+from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.model.timestamps import NS, EpochNs
+
+_SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
+
+
+def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
+    """Record in the write history that a member's revision or commit index has reached a new maximum.
+
+    Args:
+        history: The cluster's write history so far.
+        observer: The state of one server, to which its new status was already applied.
+
+    Returns:
+        An updated copy; `history` itself if the status does not exceed `history.highest`.
+    """
+    known, statuses = observer.report.status, observer.report.statuses
+    progress = None if known is None else known.value.progress
+    if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):
+        return history
+    status, highest = known.value, Sourced(progress, known.observation)
+    before = statuses[-2] if len(statuses) > 1 else None
+    if (
+        history.highest is None
+        or before is None
+        or observer.connection.is_catching_up
+        or observer.freshness.steady_ns == known.at_ns
+    ):
+        return replace(history, highest=highest, since_ns=known.at_ns)  # it is unknown when these were written
+    rises = history.rises
+    # What a candidate reports was committed before its term.
+    term = rises[-1].term if rises and status.has_leader is False else status.term or 0
+    # That a member was behind does not show that the others wrote nothing.
+    is_behind = (before.progress or 0) < history.highest.value
+    after_ns = min(before.after_ns, history.highest.at_ns) if is_behind else before.after_ns
+    rise = Rise(term, after_ns, status.at_ns, progress)
+    is_same_poll = rises and rise.at_ns - rises[-1].at_ns < observer.capabilities.status_period_ns // 4
+    if is_same_poll and rises[-1].term == rise.term:
+        return replace(history, highest=highest)
+    return replace(history, highest=highest, rises=(*rises[1 - KEPT_RISES :], rise))
+
+
+def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
+    """Return `history` with `led_ns` advanced to the leader's last proved contact with a majority.
+
+    Args:
+        history: The `ClusterState.writes` so far.
+        evidence: The valid reports.
+        leader: The leader's id. With None, or without a valid status of the leader, `history` is returned unchanged.
+    """
+    status, contacts = evidence.status(leader or ""), evidence.contacts(leader or "")
+    if status is None:
+        return history
+    contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters if peer in contacts]
+    if not (evidence.has_peer_reports or is_busy(evidence, history.rises)):
+        # Commits are better evidence, because a follower names a lost leader until its election timeout.
+        named = (evidence.status(peer) for peer in evidence.voters if evidence.leader_of(peer) == leader)
+        contact_ns = [
+            min(own.after_ns, status.after_ns) - evidence.capabilities.status_period_ns for own in named if own
+        ]
+    times_ns = sorted([status.after_ns, *contact_ns], reverse=True)
+    led_ns = times_ns[evidence.quorum - 1] if len(times_ns) >= evidence.quorum else 0
+    return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history
+
+
+def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: EpochNs) -> WriteHistory:
+    """Return `history` with its period of slow writes extended to `now_ns` if `verdict` says that they are slow.
+
+    The period is forgotten after ten minutes without slow writes.
+    """
+    if verdict.writes is Writes.SLOW:
+        return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)
+    is_over = history.slow_ns and now_ns - history.slow_ns > _SLOWNESS_KEPT_NS
+    return replace(history, slowed_ns=0, slow_ns=0) if is_over else history
+
+
+def has_missed_writes(history: WriteHistory, since_ns: EpochNs) -> bool:
+    """Return whether writes were applied after `since_ns` at an unknown time, such as while the monitor slept."""
+    return history.since_ns > since_ns
