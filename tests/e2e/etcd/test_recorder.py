@@ -68,7 +68,8 @@ def observations_of(journal: Path) -> list[Observation]:
 def is_complete(journal: Path, since_ns: int) -> bool:
     """Return whether a member answered after `since_ns`, and nothing is left to be fetched."""
     try:
-        with JournalReader(journal) as reader:
+        # In one snapshot, or the gaps could be those from before the run that has the answer.
+        with JournalReader(journal) as reader, reader.snapshot():
             is_fetched = all(gap.reason != NOT_FETCHED for gap in reader.gaps())
             last_ns = max(
                 (item.received_ns for _seq, item in reader.observations() if item.kind is Kind.REST), default=0
