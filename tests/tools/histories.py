@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Final
 
+from tests.tools.judging.statements import History
 from tests.tools.lab import replay
 from tests.tools.lab.history_judge import truth_lines
 from tests.tools.sequences import recording
@@ -15,11 +16,20 @@ def text_file(path: Path) -> Path:
     return path.with_name(path.name.removesuffix(replay.SUFFIX) + ".txt")
 
 
+def lab_text(run: replay.Run, history: History) -> str:
+    """Return the text of a run of the lab, given the history of its first monitor."""
+    text = history.text(truth_lines(run.truth))
+    if not run.late:
+        return text
+    _rows, late = replay.replay_with_history(run.late, run.truth.zero_ns)
+    return "\n  ".join([f"{text}\nVerdicts of a monitor that started during the fault", *late.verdicts]) + "\n"
+
+
 def main() -> None:
     for path in replay.RECORDINGS.glob(f"*{replay.SUFFIX}"):
         run = replay.read_run(path)
         _rows, history = replay.replay_with_history(run.product, run.truth.zero_ns)
-        text_file(path).write_text(history.text(truth_lines(run.truth)), "utf-8")
+        text_file(path).write_text(lab_text(run, history), "utf-8")
     for path in recording.RECORDINGS.glob(f"*{replay.SUFFIX}"):
         sequence = recording.read_recording(path)
         text_file(path).write_text(sequence.history().text(sequence.truth.lines()), "utf-8")

@@ -1,5 +1,7 @@
 """Each headline and sentence about a past time. The rows decide, whatever health was recorded."""
 
+from typing import Any
+
 import pytest
 from msgspec.structs import replace
 
@@ -78,9 +80,7 @@ def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: 
         ({"certainty": Certainty.LOCAL}, LED, "The observed members could not write", Writes.UNKNOWN),
     ],
 )
-def test_outage_claims_only_what_is_proved(
-    fields: dict[str, object], leader: str, headline: str, writes: Writes
-) -> None:
+def test_outage_claims_only_what_is_proved(fields: dict[str, Any], leader: str, headline: str, writes: Writes) -> None:
     health = told(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
     assert (health.level, health.writes) == (Health.CRITICAL, writes)
     assert (health.headline, health.detail) == (headline, f"{leader} {headline}.")

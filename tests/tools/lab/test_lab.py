@@ -7,9 +7,8 @@ from typing import Final
 import pytest
 
 from tests.tiers import slow_except
-from tests.tools.histories import CHANGED, text_file
+from tests.tools.histories import CHANGED, lab_text, text_file
 from tests.tools.lab.catalogue import FAULTS
-from tests.tools.lab.history_judge import truth_lines
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, Run, read_run, replay
 from tests.tools.lab.slowed import slowed
 from tests.tools.lab.table import course, result_of
@@ -45,7 +44,7 @@ def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     run = read_run(path)
     result = result_of(run, FAULTS[run.truth.fault].expected)
     assert result.mistakes == KNOWN_MISTAKES.get(name, []), "\n".join(course(result))
-    assert result.history.text(truth_lines(run.truth)) == text_file(path).read_text("utf-8"), CHANGED
+    assert lab_text(run, result.history) == text_file(path).read_text("utf-8"), CHANGED
 
 
 @pytest.mark.slow

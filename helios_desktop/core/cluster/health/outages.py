@@ -26,7 +26,6 @@ from helios_desktop.core.cluster.health.signs import (
     MIN_BACKLOG,
     STOPPED_NS,
     WARM_UP_NS,
-    has_waiting,
     statuses_of,
 )
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
@@ -114,9 +113,10 @@ class _Facts:
                 return at_ns
         return 0
 
-    def has_backlog(self, node: str | None) -> bool:
-        """Return whether a member has many committed entries that wait to be applied."""
-        status = self.evidence.status(node or "")
+    @property
+    def has_leader_backlog(self) -> bool:
+        """The leader has many committed entries that wait to be applied."""
+        status = self.evidence.status(self.leadership.leader or "")
         return status is not None and status.unapplied >= MIN_BACKLOG
 
     def was_busy_before(self, outage: Outage) -> bool:
@@ -177,7 +177,7 @@ def _extend(outage: Outage, facts: _Facts) -> Outage:
         certainty=_certainty(outage, facts),
         had_leader=outage.had_leader or has_kept_leader,
         is_refused=outage.is_refused or facts.verdict.is_refused,
-        is_unapplied=outage.is_unapplied or facts.has_backlog(facts.leadership.leader),
+        is_unapplied=outage.is_unapplied or facts.has_leader_backlog,
     )
 
 
@@ -239,7 +239,7 @@ def _do_commits_show_election(facts: _Facts) -> bool:
         return False
     before = [rise for rise in facts.rises if rise.term < term]
     old_ns, new_ns = before[-1].at_ns, facts.rises[len(before)].at_ns
-    return facts.previous_end_ns <= old_ns and new_ns - old_ns <= _MAX_UNSEEN_NS
+    return new_ns - old_ns <= _MAX_UNSEEN_NS
 
 
 # --- When it began ----------------------------------------------------------------------------------------------------
@@ -324,14 +324,14 @@ def _was_quiet(outage: Outage, facts: _Facts) -> bool:
 
 
 def _is_crawling(outage: Outage, facts: _Facts) -> bool:
-    """Return whether no member has applied more than the entry that blocked it, while many others still wait."""
+    """Return whether many entries waited, and no member has applied more than the one that blocked it."""
 
-    def crawls(node: str) -> bool:
+    def applied_by(node: str, at_ns: int) -> int:
         statuses = statuses_of(facts.evidence, node)
-        during = [status.applied_index or 0 for status in statuses if status.after_ns <= outage.lasted_until_ns]
-        return facts.has_backlog(node) and bool(during) and (statuses[-1].applied_index or 0) <= during[-1] + 1
+        return max((status.applied_index or 0 for status in statuses if status.after_ns <= at_ns), default=0)
 
-    return outage.is_unapplied and all(map(crawls, facts.evidence.valid))
+    since = (applied_by(node, facts.now_ns) - applied_by(node, outage.lasted_until_ns) for node in facts.evidence.valid)
+    return outage.is_unapplied and all(applied <= 1 for applied in since)
 
 
 def _first_write_after(outage: Outage, facts: _Facts) -> Rise | None:
@@ -357,14 +357,12 @@ def _election_until_ns(since_ns: int, rise: Rise, facts: _Facts) -> int:
     Clients can pause too. So a status without a new write counts only just before the new term, or if entries wait.
     """
     evidence = facts.evidence
-    statuses = [status for node in evidence.valid for status in statuses_of(evidence, node) if status.at_ns > since_ns]
+    statuses = [status for node in evidence.valid for status in statuses_of(evidence, node)]
     elected_ns = min((status.at_ns for status in statuses if (status.term or 0) >= rise.term), default=since_ns)
     is_longer_than_election = elected_ns - since_ns > ELECTION_NS + facts.period_ns
     if is_longer_than_election or not _shows_pause_of_all(rise, facts):
         return 0
-    written = max((other.progress for other in facts.rises if other.at_ns < rise.at_ns), default=0)
-    up_to_date = (status for status in statuses if (status.progress or 0) >= written)
-    waiting = (status for status in up_to_date if status.at_ns < elected_ns or status.uncommitted)
+    waiting = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
     until_ns = min(rise.after_ns, max((status.after_ns for status in waiting), default=0))
     return until_ns if until_ns - since_ns >= facts.least_pause_ns else 0
 
@@ -375,7 +373,7 @@ def _shows_pause_of_all(rise: Rise, facts: _Facts) -> bool:
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
     if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid.keys()))):
         return True
-    progress = [other.progress for other in facts.rises if other.at_ns <= rise.at_ns]
+    progress = [other.progress for other in facts.rises[: facts.rises.index(rise) + 1]]
     *usual_steps, last_step = (after - before for before, after in pairwise(progress))
     return last_step <= max(usual_steps, default=0) + 1
 
@@ -393,8 +391,7 @@ def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
     # The last status of a dead leader still counts as valid until an attempt to connect to it has failed.
     own = facts.evidence.valid.get(leader)
     is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < facts.now_ns
-    is_still_stalled = outage.had_leader and has_waiting(facts.evidence, leader)
-    return not (is_outdated or is_still_stalled)
+    return not is_outdated
 
 
 def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:

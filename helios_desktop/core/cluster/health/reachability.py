@@ -7,7 +7,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
-from helios_desktop.core.cluster.health.reachability_cases import assess_member, is_any_back
+from helios_desktop.core.cluster.health.member_facts import MemberFacts, is_any_back
+from helios_desktop.core.cluster.health.reachability_cases import assess_member
 from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.report import Role
@@ -20,7 +21,10 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     Unlike `assess_member`, this keeps a member lost until a report shows that it is back, or no such report can arrive.
     """
     silent = silent_servers(evidence)
-    found = {node: assess_member(node, evidence, leadership, silent.get(node)) for node in evidence.state.members}
+    found = {
+        node: assess_member(MemberFacts(node, evidence, leadership, silent.get(node)))
+        for node in evidence.state.members
+    }
     members = {node: _keep_lost(member, evidence) for node, member in found.items()}
     lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}
     if is_any_back(lost, evidence):
@@ -45,20 +49,27 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
         return replace(member, since_ns=before.since_ns)
     if before.silence and member.id in evidence.observers and evidence.observers[member.id].is_excused:
         return member
+    return before if _is_without_news(member, evidence) or _is_too_early(before, member, evidence) else member
+
+
+def _is_without_news(member: MemberHealth, evidence: Evidence) -> bool:
+    """Return whether nothing is reported about a member, although the monitor would see its return."""
     is_silent = member.id not in evidence.valid and not evidence.measurements(member.id)
-    if is_silent and member.reachability is Reachability.UNKNOWN and evidence.valid and evidence.is_watched(member.id):
-        return before
-    # A new leader needs a moment before it can say which peers do not respond.
-    checked_ns = _checked_ns(before)
-    if evidence.now_ns - checked_ns > evidence.cut_off_ns + NS:
-        return member
+    would_be_seen = bool(evidence.valid) and evidence.is_watched(member.id)
+    return is_silent and member.reachability is Reachability.UNKNOWN and would_be_seen
+
+
+def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) -> bool:
+    """Return whether a recent loss outweighs the present verdict. A new leader needs a moment to miss a peer."""
+    if evidence.now_ns - _checked_ns(lost) > evidence.cut_off_ns + NS:
+        return False
     if member.reachability is Reachability.REACHABLE:
-        return before if _checked_ns(member) < checked_ns else member
+        return _checked_ns(member) < _checked_ns(lost)
     observer = evidence.valid.get(member.id)
-    is_back = observer is not None and (observer.freshness.steady_ns or 0) > (before.since_ns or 0)
+    is_back = observer is not None and (observer.freshness.steady_ns or 0) > (lost.since_ns or 0)
     follows_nobody = observer is not None and not observer.report.has_role(Role.FOLLOWER)
     is_still_silent = member.since_ns is not None or evidence.capabilities.is_own_process or follows_nobody
-    return before if is_still_silent and not is_back else member
+    return is_still_silent and not is_back
 
 
 def _checked_ns(member: MemberHealth) -> int:

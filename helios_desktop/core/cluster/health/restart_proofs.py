@@ -37,8 +37,11 @@ def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tupl
     down = _without_quorum(evidence, _downtimes(evidence, outages))
     if down is None or _may_have_written(evidence, down):
         return outages
-    earlier = tuple(outage for outage in outages if (outage.ended_ns or 0) < down.since_ns)
-    later = outages[len(earlier) :]
+    # The candidate is the last outage that overlaps the downtime, or else the first one after it.
+    place = sum(outage.began_ns[0] < down.until_ns for outage in outages)
+    if place and (outages[place - 1].ended_ns or 0) >= down.since_ns:
+        place -= 1
+    earlier, later = outages[:place], outages[place:]
     # What was seen at that time, or while the processes were starting, is the same outage.
     if later and later[0].began_ns[0] <= down.until_ns + STARTUP_NS:
         return (*earlier, _proved(later[0], down, evidence).after(earlier), *later[1:])
@@ -54,7 +57,7 @@ def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]
         is_restart_of_voter = change.kind == "restarted" and change.node in evidence.voters
         if is_restart_of_voter and (down := _before_restart(evidence, change)):
             found[change.node] = down
-    if evidence.state.changes and outages and outages[-1].certainty is Certainty.LOCAL:
+    if outages and outages[-1].certainty is Certainty.LOCAL:
         blocked = _Downtime(*outages[-1].began_ns, outages[-1].lasted_until_ns)
         found |= {node: blocked for node in evidence.voters if evidence.is_running(node, blocked.since_ns)}
     return list(found.values())
@@ -66,8 +69,6 @@ def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | No
     if observer is None or observer.report.started_ns is None:
         return None
     started_ns = observer.report.started_ns.value
-    if started_ns > restart.at_ns:
-        return None  # the uptime is that of a later restart
     until_ns = started_ns - NS  # an uptime has whole seconds
     if has_slept(state, restart.after_ns):
         # It is only known to have been down while an outage was seen.

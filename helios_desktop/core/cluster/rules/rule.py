@@ -12,7 +12,7 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.reachability_cases import is_any_back
+from helios_desktop.core.cluster.health.member_facts import is_any_back
 from helios_desktop.core.cluster.health.round_trips import find_intervals
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.event_types import Severity

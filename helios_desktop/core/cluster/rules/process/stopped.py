@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.health.reachability_cases import refusing_majority
+from helios_desktop.core.cluster.health.member_facts import refusing_majority
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import (
     JUST_NOW_NS,

@@ -1,0 +1,126 @@
+"""The exceptions of `outages.py` that no recording needs. Each keeps an outage from claiming too much or too little."""
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership
+from helios_desktop.core.cluster.health.outages import update_outages
+from helios_desktop.core.cluster.health.writes import WriteVerdict
+from helios_desktop.core.cluster.state import BlindSpan, ClusterState, MemberChange
+from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.observation import Cause
+from tests.core.cluster.health.test_outages import assert_is_proved, come_back, running_for_a_day
+from tests.core.cluster.health.test_plain_servers import Plain
+from tests.support.fold_driver import NS, START_S, THREE
+from tests.support.polled_cluster import PolledCluster
+
+STOPPED = WriteVerdict("no_quorum", Writes.STOPPED)
+
+
+def at(second: int) -> int:
+    return (START_S + second) * NS
+
+
+def updated(state: ClusterState, verdict: WriteVerdict, since_s: int, until_s: int, **fields: Any) -> Outage:
+    """Return what becomes of an open outage while no leader is known."""
+    outage = Outage((at(since_s), at(since_s)), at(until_s), **fields)
+    return update_outages(Evidence(replace(state, outages=(outage,))), Leadership(), verdict, is_elected=False)[0]
+
+
+def watching_only(node: str, writes: int) -> Plain:
+    cluster = Plain(writes=writes)
+    cluster.fail(set(THREE) - {node}, Cause.BAD_CREDENTIALS)
+    cluster.run(20)
+    return cluster
+
+
+def test_outage_keeps_what_was_wrong_when_the_reason_changes() -> None:
+    outage = updated(Plain(writes=0).state, STOPPED, 10, 20, is_refused=True, is_unapplied=True)
+    assert (outage.is_refused, outage.is_unapplied) == (True, True)
+
+
+def test_probable_outage_stays_probable_when_only_the_observed_members_show_it() -> None:
+    assert updated(
+        Plain(writes=0).state, WriteVerdict("blocked_here"), 10, 20, certainty=Certainty.PROBABLE
+    ).is_probable
+
+
+def test_proof_holds_for_the_time_before_only_if_nobody_can_have_written() -> None:
+    clusters = Plain(writes=0), Plain(), watching_only("node2", writes=0)
+    outages = (updated(cluster.state, STOPPED, 5, 28, certainty=Certainty.LOCAL) for cluster in clusters)
+    assert [outage.is_proved for outage in outages] == [True, False, False]
+
+
+@pytest.mark.parametrize(("is_refused", "ended_ns"), [(False, at(25)), (True, None)])
+def test_unseen_writes_end_an_outage_unless_they_can_be_deletions(is_refused: bool, ended_ns: int | None) -> None:
+    state = Plain(writes=0).state
+    state = replace(state, blind_spans=(BlindSpan(at(10), at(25)),), writes=replace(state.writes, since_ns=at(25)))
+    assert updated(state, WriteVerdict(), 5, 10, is_refused=is_refused).ended_ns == ended_ns
+
+
+@pytest.mark.parametrize(("follows_s", "has_ended"), [(20, False), (40, True)])
+def test_member_that_follows_for_long_shows_that_an_election_is_over(follows_s: int, has_ended: bool) -> None:
+    cluster = Plain(writes=0)
+    cluster.elect("node2", 2)
+    cluster.run(follows_s)
+    assert bool(updated(cluster.state, WriteVerdict(), 20, 28, is_leaderless=True).ended_ns) is has_ended
+
+
+def test_last_write_of_a_new_term_does_not_end_the_outage_that_followed_it() -> None:
+    cluster = Plain()
+    cluster.elect("node2", 2)
+    cluster.write(1, 0, 0)
+    assert updated(cluster.state, WriteVerdict(), 29, 40, is_leaderless=True).ended_ns is None
+
+
+@pytest.mark.parametrize(("watched_s", "is_begin_seen"), [(3, False), (12, True)])
+def test_outage_can_be_older_than_a_monitor_that_has_just_connected(watched_s: int, is_begin_seen: bool) -> None:
+    cluster = PolledCluster(calm_s=0)
+    cluster.load.per_second = 0
+    cluster.run(watched_s)
+    cluster.change("abc", leader="")
+    cluster.run(5)
+    assert [outage.is_begin_seen for outage in cluster.state.outages] == [is_begin_seen]
+
+
+@pytest.mark.parametrize(
+    ("quiet_statuses", "next_writes", "is_certain"),
+    [
+        pytest.param(2, 50, True, id="the election held up the writes"),
+        pytest.param(2, 150, False, id="the others wrote meanwhile"),
+        pytest.param(6, 50, False, id="the clients had paused"),
+    ],
+)
+def test_pause_that_one_follower_saw_before_an_election(
+    quiet_statuses: int, next_writes: int, is_certain: bool
+) -> None:
+    cluster = watching_only("node2", writes=50)
+    cluster.write(*[0] * quiet_statuses)
+    cluster.elect("node3", 2)
+    cluster.write(next_writes, 50)
+    assert [outage.is_certain for outage in cluster.state.outages] == [is_certain]
+
+
+def test_restarts_prove_an_outage_although_the_monitor_is_blind_before_their_uptimes_arrive() -> None:
+    cluster = running_for_a_day(writes=0)
+    cluster.fail(THREE[1:])
+    cluster.run(30)
+    cluster.reconnect(THREE[1:])
+    cluster.run(5)
+    cluster.fail(THREE, Cause.TIMEOUT)
+    cluster.run(25)
+    come_back(cluster, THREE[1:], uptime_s=31)
+    cluster.run(5)
+    assert_is_proved(cluster.state.outages[0], 30, 59)
+
+
+def test_added_members_were_not_down_before_their_processes_began() -> None:
+    cluster = Plain(writes=0)
+    for node in THREE:
+        cluster.report_uptime(node, 5)
+    state = replace(cluster.state, changes=tuple(MemberChange("added", node, at(5), at(5)) for node in THREE[1:]))
+    assert not update_outages(Evidence(state), Leadership(), WriteVerdict(), is_elected=False)

@@ -1,0 +1,185 @@
+"""Each case is needed by a real recording, or else by a test here. So are the conditions that no recording needs."""
+
+from typing import Final
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health import reachability_cases
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership, find_leadership
+from helios_desktop.core.cluster.health.member_facts import MemberFacts, refusing_majority
+from helios_desktop.core.cluster.health.reachability import assess_members
+from helios_desktop.core.cluster.health.reachability_cases import CASES
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
+from helios_desktop.core.model.health import MemberHealth, Reachability
+from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
+from helios_desktop.core.model.report import Role
+from tests.core.cluster.health.test_plain_servers import Plain
+from tests.core.cluster.reporting import report, watched
+from tests.support.fold_driver import NS, STOPPED, THREE, latency, peer, three_live
+from tests.support.polled_cluster import PolledCluster
+from tests.tools.lab import replay
+from tests.tools.sequences import recording
+
+NEEDED_BY: Final = {
+    "silent": "plain-follower-killed-for-good",
+    "unanswered_leader": "disk-hangs-all",
+    "leader": "go-calm",
+    "isolated": "one-way-cut",
+    "still_cut_off": "etcd-5",
+    "lost_unseen": "go-gateway-dropped-then-leader-killed",
+    "lost_by_all": "go-only-leader-watched-and-cut-off",
+    "lost_by_witness": "go-follower-cut-off-while-one-is-down",
+    "late_for_witness": "go-31",
+    "responding": "go-calm",
+    "in_old_term": "sidecar-leader-cut-off-idle",
+    "denies_leader": "plain-leader-cut-off-idle",
+    "misses_commits": "sidecar-leader-cut-off-idle",
+    "still_left_out": "plain-kill-and-cut",
+    "leaderless": "sidecar-only-leader-watched-followers-killed",
+    "deposed_leader": "plain-leader-with-minority",
+    "claimant": "sidecar-leader-killed",
+    "following": "plain-calm-with-snapshots",
+    "running": "sidecar-only-leader-watched-and-killed",
+    "never_started": "replace-member",
+    "status_times_out": "disk-hangs-leader-without-status",
+    "only_metrics": "too-many-requests-on-a-busy-machine",
+    "without_links": "idle-followers-paused",
+    "refusing": "single-killed",
+    "replaced_leader": "paused-leader",
+    "just_added": "go-peer-added-and-removed",
+    "connecting": "damaged-wal",
+}
+"""The recording of each case. The text beside it has the verdicts, so deleting the case fails its replay."""
+WITHOUT_RECORDING: Final = {"unanswered_by_one", "reported_stopped", "deserted_leader", "slow_link"}
+
+
+def test_each_case_has_a_recording_or_a_test() -> None:
+    assert {case.name for case in CASES} == NEEDED_BY.keys() | WITHOUT_RECORDING
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "run"), NEEDED_BY.items())
+def test_text_of_its_recording_changes_without_a_case(name: str, run: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    if (path := recording.RECORDINGS / f"{run}{replay.SUFFIX}").exists():
+        observations = recording.read_recording(path).observations
+    else:
+        observations = replay.read_run(replay.RECORDINGS / path.name).product
+    history = replay.replay_with_history(observations, 0)[1]
+    monkeypatch.setattr(reachability_cases, "CASES", [case for case in CASES if case.name != name])
+    assert replay.replay_with_history(observations, 0)[1] != history
+
+
+def judged(state: ClusterState, node: str, leadership: Leadership | None = None) -> MemberHealth:
+    """Return what the present reports show about a member, whatever was said before."""
+    evidence = Evidence(replace(state, health=replace(state.health, members={})))
+    return assess_members(evidence, leadership or find_leadership(evidence))[node]
+
+
+def said(member: MemberHealth) -> tuple[str, str]:
+    assert member.reason is not None
+    return member.reachability.value, member.reason.text
+
+
+@pytest.mark.parametrize(("nodes", "reachability"), [(THREE, "partitioned"), (THREE[:2], "unknown")])
+def test_leader_without_responses_is_only_blamed_if_several_follow(nodes: tuple[str, ...], reachability: str) -> None:
+    leader = judged(Plain(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True))
+    assert said(leader) == (reachability, "node1 is leader, but gets no responses.")
+
+
+def test_leader_is_not_blamed_if_its_followers_are_reported_to_be_down() -> None:
+    driver = three_live()
+    for node in THREE[1:]:
+        driver.frame(node, "error", STOPPED)
+    assert [said(judged(driver.state, node, Leadership(False))) for node in THREE[:2]] == [
+        ("reachable", "node1 reports that it is running."),
+        ("unreachable", "node2 is stopped, according to its own gateway."),
+    ]
+
+
+def test_slow_link_is_no_fault_of_the_member() -> None:
+    driver = three_live()
+    driver.phase("node2", Phase.LIVE, Cause.SLOW_LINK)
+    assert said(judged(driver.state, "node2")) == (
+        "unknown",
+        "node2 reports over a slow link, so its messages arrive late.",
+    )
+
+
+def test_member_that_fell_silent_soon_after_its_leader_lost_it_is_not_called_partitioned() -> None:
+    driver = watched(*THREE)
+    lost_s = driver.now_ns // NS
+    driver.wait(2.5)
+    driver.beat(commit=100)
+    driver.wait(6.9)
+    driver.beat(commit=110, but=("node3",))
+    contacts = {"node2": driver.now_ns // NS, "node3": lost_s}
+    driver.frame(
+        "node1", "latency", latency(*(peer(node) | {"last_contact_unix": at} for node, at in contacts.items()))
+    )
+    assert judged(driver.state, "node3").reachability is Reachability.UNKNOWN
+
+
+def test_member_without_a_commit_index_misses_no_commits() -> None:
+    cluster = Plain()
+    cluster.own["node2"] = {"commit_index": None, "last_applied": None}
+    assert not cluster.run(20)[-1].members["node2"].is_lost
+
+
+def test_unknown_role_of_a_majority_casts_no_doubt_on_a_follower() -> None:
+    cluster = Plain((*THREE, "node4"), writes=0)
+    cluster.own["node3"] = cluster.own["node4"] = {"state": "Resting"}
+    members = cluster.run(20)[-1].members
+    assert [members[node].reachability for node in THREE[1:]] == [Reachability.REACHABLE, Reachability.UNKNOWN]
+
+
+def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> None:
+    gateways, members = Plain(), PolledCluster(calm_s=0)
+    gateways.fail(THREE)
+    members.change("c", is_learner=True)
+    members.run(10)
+    for name in "abc":
+        members.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    assert [refusing_majority(Evidence(cluster.state)) for cluster in (gateways, members)] == [[], ["a", "b"]]
+
+
+@pytest.mark.parametrize(
+    ("diagnosis", "is_added_again", "has_ended"),
+    [(Diagnosis.NONE, False, True), (Diagnosis.FORWARDED_PORT, False, False), (Diagnosis.NONE, True, False)],
+)
+def test_refused_connection_is_only_evidence_about_the_present_process(
+    diagnosis: Diagnosis, is_added_again: bool, has_ended: bool
+) -> None:
+    cluster = PolledCluster()
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED, diagnosis=diagnosis)
+    cluster.run(12)
+    state = cluster.state
+    if is_added_again:
+        spans = RoleSpan(None, None, state.now_ns - 2 * NS), RoleSpan(Role.UNKNOWN, None, state.now_ns - NS)
+        state = replace(state, role_spans={**state.role_spans, "c": spans})
+    assert MemberFacts("c", Evidence(state), Leadership(), None).has_process_ended is has_ended
+
+
+def test_member_that_never_started_is_not_missed_among_the_links() -> None:
+    cluster = PolledCluster()
+    cluster.load.more_members = [{"ID": "9"}]
+    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(12)
+    assert MemberFacts("c", Evidence(cluster.state), Leadership(), None).missing_link_report is not None
+
+
+@pytest.mark.parametrize(("cause", "is_replaced"), [(Cause.REFUSED, True), (Cause.TIMEOUT, False)])
+def test_candidate_shows_that_a_leader_is_gone_only_if_its_process_has_ended(cause: Cause, is_replaced: bool) -> None:
+    cluster = PolledCluster()
+    cluster.connect("a", Phase.BACKOFF, cause)
+    cluster.load.per_second = 0
+    cluster.change("bc", leader="", term=3)
+    cluster.run(5)
+    assert MemberFacts("a", Evidence(cluster.state), Leadership(), None).is_replaced_leader is is_replaced
+
+
+def test_leader_whose_gateway_is_gone_is_not_lost_if_it_must_have_won_again() -> None:
+    driver = watched(*THREE)
+    report(driver, "node1", 2, reporting=THREE[1:])
+    assert not MemberFacts("node1", Evidence(driver.state), Leadership(), None).is_replaced_leader
