@@ -78,13 +78,7 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
         state = replace(state, mixes_simulation=True)
         events = (inferred("simulation_began", "", OtherCluster(is_simulated=True), observation, None),)
     listed = _listed(reading.report, is_simulated=is_simulated)
-    # A gateway that is down still counts, or a stray one would take the place of a cluster in an outage.
-    ours = {
-        name: names
-        for name, observer in state.observers.items()
-        if observer.node in {None, *state.members} and observer.connection.phase is not Phase.CLOSED
-        if (names := _listed(observer.report, is_simulated=observer.is_simulated))
-    }
+    ours = _our_lists(state)
     known = frozenset[str]().union(*ours.values())
     if not listed and reading.report.node not in state.members:
         return Checked(state, before, reading, events)  # a missing list proves nothing
@@ -104,13 +98,35 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
     if not is_simulated and (was_ours or any(has_waited(state, other) for other in state.observers.values())):
         members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
         events = (inferred("unknown_members", "", OtherCluster(members), observation, None),)
-    for name, names in ours.items():
+    return _switch_cluster(Checked(state, before, reading, events), ours, group, observation)
+
+
+def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
+    """Return the member list of each gateway of the known cluster.
+
+    A gateway that is down still counts, or a stray one would take the place of a cluster in an outage.
+    """
+    return {
+        name: names
+        for name, observer in state.observers.items()
+        if observer.node in {None, *state.members} and observer.connection.phase is not Phase.CLOSED
+        if (names := _listed(observer.report, is_simulated=observer.is_simulated))
+    }
+
+
+def _switch_cluster(
+    checked: Checked, old: Mapping[str, frozenset[str]], new: Mapping[str, ObserverState], observation: Observation
+) -> Checked:
+    """Make the `new` gateways the cluster, and the `old` ones, given by their member lists, another one."""
+    state, before, reading, events = checked
+    changed = dict(new)
+    for name, names in old.items():
         other = Sourced("\n".join(sorted(names)), observation)
-        group[name] = replace(_blank(state.observers[name]), report=MemberReport(), other_cluster=other)
-    # The report is begun anew, so that nothing of the other cluster is compared with the next status.
+        changed[name] = replace(_blank(state.observers[name]), report=MemberReport(), other_cluster=other)
+    # The report begins again, so that nothing of the other cluster is compared with the next status.
     blank = replace(_blank(before), report=MemberReport(), other_cluster=None)
     report = MemberReport(reading.report.node, members=reading.report.members)
-    state = replace(_forget_cluster(state, group), leaderships=())  # its leader was not elected in place of ours
+    state = replace(_forget_cluster(state, changed), leaderships=())  # its leader was not elected in place of ours
     return Checked(state, blank, replace(reading, report=report), events)
 
 

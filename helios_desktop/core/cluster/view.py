@@ -53,7 +53,7 @@ from helios_desktop.core.model.health import (
 )
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import MONITOR, Cause, Kind, Observation
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
@@ -79,23 +79,11 @@ def after_report(
     """
     old, new, members = before.report, after.report, state.members
     events: list[Event] = []
-    if new.restart is not old.restart and new.restart is not None and new.node in members:
-        state = _with_restart(
-            state, MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
-        )
-    elif old.started_ns is None and new.started_ns is not None:
-        # The member was lost before the monitor first reached it, so there is no earlier uptime to compare with.
-        for span in state.recent_findings:
-            if span.is_lost and span.node == new.node and span.since_ns < new.started_ns.value:
-                state = _with_restart(state, MemberChange("restarted", span.node, span.since_ns, state.now_ns))
+    for restart in _restarts(state, old, new):
+        state = _with_restart(state, restart)
     has_status = new.status is not old.status and new.status is not None
     if has_status and not after.capabilities.has_hindsight:
-        state = suspect_data_loss(state, before, after)
-        if has_cluster_term_fallen(state, before, after):
-            indices = (state.writes.highest and state.writes.highest.value, new.status and new.status.value.progress)
-            body = ClusterReset(state.term or 0, new.present_term or 0, indices[0] or 0, indices[1] or 0)
-            events.append(inferred("cluster_reset", "", body, observation, old.last_report))
-            state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
+        state, events = _check_for_data_loss(state, before, after, observation)
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)
         state = state if state.members is members else replace(state, outdated=Outdated.VERDICT)
@@ -109,12 +97,42 @@ def after_report(
                 _after(inferred("term_change", "", TermChange(state.term, term), observation, old.last_report), before)
             )
         state = replace(state, term=term)
-    is_due = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
-    has_changed = new.conditions is not old.conditions or state.members is not members
-    if after.connection.is_catching_up or not (is_due or has_changed or _shape(before) != _shape(after)):
+    is_due = state.members is not members or _is_update_due(state, before, after, has_status=has_status)
+    if after.connection.is_catching_up or not is_due:
         return state, events
     state, found = update_view(state, observation, old.last_report)
     return state, events + found
+
+
+def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iterator[MemberChange]:
+    """Yield the restarts that a new uptime shows."""
+    if new.restart is not old.restart and new.restart is not None and new.node in state.members:
+        yield MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
+    elif old.started_ns is None and new.started_ns is not None:
+        # The member was lost before the monitor first reached it, so there is no earlier uptime to compare with.
+        for span in state.recent_findings:
+            if span.is_lost and span.node == new.node and span.since_ns < new.started_ns.value:
+                yield MemberChange("restarted", span.node, span.since_ns, state.now_ns)
+
+
+def _check_for_data_loss(
+    state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
+) -> ViewUpdate:
+    """Note what a new status has lost. If the whole cluster has begun again, forget its term, members and writes."""
+    state = suspect_data_loss(state, before, after)
+    if not has_cluster_term_fallen(state, before, after):
+        return state, []
+    old_index = 0 if state.writes.highest is None else state.writes.highest.value
+    new_index = after.report.statuses[-1].progress or 0
+    body = ClusterReset(state.term or 0, after.report.present_term or 0, old_index, new_index)
+    event = inferred("cluster_reset", "", body, observation, before.report.last_report)
+    return replace(state, term=None, members={}, nodes={}, writes=WriteHistory()), [event]
+
+
+def _is_update_due(state: ClusterState, before: ObserverState, after: ObserverState, *, has_status: bool) -> bool:
+    """Return whether a report must not wait for the next tick."""
+    is_view_old = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
+    return is_view_old or after.report.conditions is not before.report.conditions or _shape(before) != _shape(after)
 
 
 def _updated_ns(state: ClusterState) -> int:
@@ -424,27 +442,39 @@ def _leader_events(
     was_leaderless = bool(before.outages) and before.outages[-1].ended_ns is None and before.outages[-1].is_leaderless
     is_leaderless = outage is not None and outage.is_leaderless and after.health.leader is None
     if old is not None and is_leaderless and not was_leaderless:
-        member = after.health.members.get(old.leader)
-        reason = "it was removed" if member is None else "no observed member has a leader"
-        event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
-        if member is not None and after.has_hindsight:
-            # No member has logged anything at this time: they only notice it after their election timeout.
-            reason = "later log lines show that it had no majority by then"
-            event = replace(event, observer=MONITOR, body=LeaderLost(old.leader, old.term, reason))
-        yield replace(event, after_ns=began_ns)
-    new = after.leaderships[-1] if after.health.leader is not None else None
-    if new is not None and (old is None or old.leader != new.leader or (old.term or new.term) != new.term):
-        known = before.observers.get(observation.observer)
-        statuses = () if known is None else known.report.statuses
-        earlier = [
-            status.after_ns for status in statuses if (status.term or 0) < (new.term or 0) or status.has_leader is False
-        ]
+        yield replace(_leader_lost(old, after, observation), after_ns=began_ns)
+    if after.health.leader is None:
+        return
+    new = after.leaderships[-1]
+    if old is None or old.leader != new.leader or (old.term or new.term) != new.term:
         body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
         event = inferred("leader_change", new.leader, body, observation, previous)
-        earliest_ns = max(earlier, default=None)
-        if not (known and known.node == new.leader):
-            earliest_ns = began_ns or (None if old is None else earliest_ns)
-        yield replace(event, after_ns=earliest_ns)
+        yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
+
+
+def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observation) -> Event:
+    reason, observer = "no observed member has a leader", None
+    if old.leader not in state.health.members:
+        reason = "it was removed"
+    elif state.has_hindsight:
+        # No member has logged anything at this time: they only notice it after their election timeout.
+        reason, observer = "later log lines show that it had no majority by then", MONITOR
+    event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
+    return event if observer is None else replace(event, observer=observer)
+
+
+def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:
+    """Return the earliest time of an election; None if it is unknown.
+
+    The leader's own last status from before is the best bound. A follower can be late, so the outage's start is better.
+    """
+    observer = before.observers.get(reporter)
+    statuses = () if observer is None else observer.report.statuses
+    earlier = (status for status in statuses if (status.term or 0) < (new.term or 0) or status.has_leader is False)
+    status_ns = max((status.after_ns for status in earlier), default=None)
+    if observer is not None and observer.node == new.leader:
+        return status_ns
+    return outage_ns or (status_ns if before.leaderships else None)
 
 
 def _member_events(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:

@@ -9,7 +9,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.observation import Observation, Phase
-from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, ProvedCondition, Role
+from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, ProvedCondition, Role
 from helios_desktop.core.model.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
@@ -256,13 +256,8 @@ class Evidence:
         for peer, contact in contacts.value.items():
             # No messages were due before both had their roles.
             silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
-            is_lost: bool | None = silent_ns > timeout_ns
-            if contact.quiet_ns is None:
-                is_lost = contact.is_failing or None
-            elif not is_lost and (contact.contact_ns is None or contacts.at_ns - contact.quiet_ns > timeout_ns):
-                is_lost = None  # there was no message yet
-            elif is_lost and asked_ns is not None and contact.quiet_ns > asked_ns and not contact.is_failing:
-                is_lost = None
+            is_overdue = silent_ns > timeout_ns
+            is_lost = _is_lost(contact, contacts.at_ns - timeout_ns, asked_ns, is_overdue=is_overdue)
             refusal_age_ns = contacts.at_ns - (contact.refused_ns or 0)
             # A leader asks many times between two reports, but a candidate may not have asked at all.
             is_refused = refusal_age_ns < (observer.valid_ns if is_asking else NS)
@@ -374,6 +369,24 @@ class Evidence:
             if status is not None and (status.role, status.term) == (Role.LEADER, own.term)
         )
         return own.leader or next(leaders, None)
+
+
+def _is_lost(contact: Contact, recent_ns: EpochNs, asked_ns: EpochNs | None, *, is_overdue: bool) -> bool | None:
+    """Return `PeerContact.is_lost`.
+
+    Args:
+        contact: What a member reports about a peer.
+        recent_ns: Only a message since this time shows that the peer responds.
+        asked_ns: When the member sent its only request, if it is a candidate; otherwise None.
+        is_overdue: The peer has been silent for a timeout in which messages were due.
+    """
+    if contact.quiet_ns is None:
+        return contact.is_failing or None
+    if is_overdue:
+        has_answered_all = asked_ns is not None and contact.quiet_ns > asked_ns and not contact.is_failing
+        return None if has_answered_all else True
+    has_responded = contact.contact_ns is not None and contact.quiet_ns >= recent_ns
+    return False if has_responded else None
 
 
 def _is_first_attempt(observer: ObserverState) -> bool:

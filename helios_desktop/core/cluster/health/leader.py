@@ -1,6 +1,7 @@
 """Who is the leader? This is the only place that decides it."""
 
-from typing import Final
+from collections.abc import Collection, Mapping
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 
@@ -41,35 +42,59 @@ def find_leadership(evidence: Evidence) -> Leadership:
     with `gets_no_responses`. Otherwise the followers' reports decide; `exists` is None if they are insufficient.
     """
     voters = {node: observer for node, observer in evidence.valid.items() if node in evidence.voters}
+    leaderless = set(filter(evidence.has_no_leader, voters))
+    for claim in _claims(voters, evidence):
+        is_deposed = _is_deposed(claim, leaderless, evidence)
+        if not is_deposed and evidence.can_commit(claim.node) is not False:
+            return Leadership(True, claim.node, voters[claim.node].report.present_term)
+        followers = {node for node, other in voters.items() if _term(other) == claim.term and is_steady_follower(other)}
+        is_cut_off = evidence.can_commit(claim.node, evidence.cut_off_ns) is False
+        if not is_deposed and len(followers) + 1 >= evidence.quorum:
+            is_unanswered = is_cut_off and _are_responses_overdue(claim, followers, evidence)
+            return Leadership(True, claim.node if is_unanswered else None, claim.term or None, is_unanswered)
+        if is_cut_off:
+            leaderless |= {claim.node, *followers}  # nothing that it accepts is committed
+    return _by_followers(voters, leaderless, evidence)
+
+
+class _Claim(NamedTuple):
+    """A voter's report that it leads."""
+
+    term: int
+    at_ns: EpochNs
+    node: str
+
+
+def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Claim]:
+    """Return the claims to lead, the most credible first."""
     # A member that became leader without naming its term is in the latest one.
-    claims = sorted(
-        (observer.report.present_term or evidence.state.term or 0, observer.report.reported_ns, node)
+    claims = (
+        _Claim(observer.report.present_term or evidence.state.term or 0, observer.report.reported_ns, node)
         for node, observer in voters.items()
         if observer.report.has_role(Role.LEADER)
     )
     # In a split brain, the known leader stays. Otherwise each status would be a change of the leader.
-    claims.sort(key=lambda claim: (claim[0], claim[2] == evidence.state.health.leader))
-    leaderless = set(filter(evidence.has_no_leader, voters))
-    for term, at_ns, node in reversed(claims):
-        later = _count_later(term, evidence)
-        without = sum(voters[other].report.reported_ns > at_ns for other in leaderless)
-        is_deposed = evidence.lacks_quorum_without(max(later, without)) or _is_replaced(node, term, evidence)
-        if not is_deposed and evidence.can_commit(node) is not False:
-            return Leadership(True, node, voters[node].report.present_term)
-        followers = {
-            other for other, observer in voters.items() if _term(observer) == term and is_steady_follower(observer)
-        }
-        is_cut_off = evidence.can_commit(node, evidence.cut_off_ns) is False
-        if not is_deposed and len(followers) + 1 >= evidence.quorum:
-            # Until then it may only be slow, and while it commits, a majority responds.
-            rises = evidence.state.writes.rises
-            is_deaf = is_cut_off and (not rises or evidence.now_ns - rises[-1].at_ns > evidence.cut_off_ns)
-            # A follower that has only just come back had no time to respond.
-            due_ns = at_ns - evidence.capabilities.contact_timeout_ns
-            is_deaf = is_deaf and sum(evidence.is_running(other, due_ns) for other in followers) + 1 >= evidence.quorum
-            return Leadership(True, node if is_deaf else None, term or None, is_deaf)
-        if is_cut_off:
-            leaderless |= {node, *followers}  # nothing that it accepts is committed
+    known = evidence.state.health.leader
+    return sorted(claims, key=lambda claim: (claim.term, claim.node == known, claim), reverse=True)
+
+
+def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) -> bool:
+    """Return whether too many voters have left the claim's term or lost their leader since, or another has led."""
+    later = _count_later(claim.term, evidence)
+    without = sum(evidence.valid[node].report.reported_ns > claim.at_ns for node in leaderless)
+    return evidence.lacks_quorum_without(max(later, without)) or _is_replaced(claim.node, claim.term, evidence)
+
+
+def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:
+    """While a leader commits, a majority responds. And a follower that has just come back had no time to."""
+    rises = evidence.state.writes.rises
+    is_committing = bool(rises) and evidence.now_ns - rises[-1].at_ns <= evidence.cut_off_ns
+    due_ns = claim.at_ns - evidence.capabilities.contact_timeout_ns
+    return not is_committing and sum(evidence.is_running(node, due_ns) for node in followers) + 1 >= evidence.quorum
+
+
+def _by_followers(voters: Mapping[str, ObserverState], leaderless: Collection[str], evidence: Evidence) -> Leadership:
+    """Return what the followers show, if no member credibly reports that it leads."""
     named = _find_named_leader(evidence)
     if named is not None and not evidence.lacks_quorum_without(_count_later(named.term or 0, evidence)):
         return named

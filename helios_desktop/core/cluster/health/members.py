@@ -1,7 +1,7 @@
 """Who is a member? The lists of the members can differ, and one of them alone never drops a majority."""
 
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -84,48 +84,72 @@ def after_member_list(
     if listed == state.members and not state.changes and all(member.member_id for member in listed.values()):
         return state, []
     is_leader = after.report.has_role(Role.LEADER) and (after.report.present_term or 0) >= (state.term or 0)
+    has_changed = earlier is not None and earlier != listed
     learners = _learner_ids(state.members) & _learner_ids(earlier or {})
-    state = _with_details(state, listed, after, is_current=is_leader or (earlier is not None and earlier != listed))
+    state = _with_details(state, listed, after, is_current=is_leader or has_changed)
     learners -= _learner_ids(state.members)
     promoted = [PeerChange(node, "promoted") for node, member in state.members.items() if member.member_id in learners]
-    names = {member.member_id: node for node, member in state.members.items() if member.member_id}
-    listed, known = _renamed(listed, names), state.members.keys()
-    earlier = None if earlier is None else _renamed(earlier, names)
-    if is_leader or not known:
-        added, removed = listed.keys() - known, known - listed.keys()
-    elif earlier is not None:
-        added, removed = listed.keys() - earlier.keys() - known, (earlier.keys() - listed.keys()) & known
-    else:
-        added, removed = set() if state.health.leader else listed.keys() - known, set()
-    # Another member may have applied a change a moment earlier.
-    fresh = {
-        change.node
-        for change in state.changes
-        if state.now_ns - change.at_ns < after.valid_ns and change.kind in _CHANGES
-    }
-    behind = {node for node in fresh if earlier is None or (node in earlier) == (node in listed)}
-    added, removed = added - behind, removed - behind
-    if is_leader and any(change.kind == "dropped" and change.node in listed for change in state.changes):
-        kept = (change for change in state.changes if change.kind != "dropped" or change.node not in listed)
-        state = replace(state, changes=tuple(kept))
-    if removed and _lead_themselves(state, removed, after):
-        removed = set()
-    if len(removed) > 1 and not added and not _is_agreed(state, listed):
-        state, removed = _drop(state, removed)
+    lists = _Lists(after, _renamed(listed, state), earlier and _renamed(earlier, state), is_leader)
+    added, missing = _differences(state, lists)
+    state, removed = _confirm_removals(state, lists, added, missing)
     members = {node: member for node, member in state.members.items() if node not in removed}
-    members |= {node: listed[node] for node in added}
+    members |= {node: lists.present[node] for node in added}
     if not (added or removed) or len(members) > MAX_MEMBERS:
         return state, promoted
-    state = _with_members(state, members)
-    if earlier is None:
-        return state, []  # the first list of an observer: nothing has changed
-    changes = [PeerChange(node, "added", listed[node].address or None) for node in sorted(added - earlier.keys())]
-    if after.capabilities.is_own_process or earlier != listed:
-        changes += [PeerChange(node, "removed") for node in sorted(removed) if is_leader or node in earlier]
+    state, changes = _with_members(state, members), _seen_changes(lists, added, removed)
     for change in changes:
         after_ns = before.report.reported_ns
         state = with_change(state, MemberChange(change.event_type, change.peer_id, after_ns, state.now_ns))
     return state, promoted + changes
+
+
+class _Lists(NamedTuple):
+    """The last two member lists of an observer. `earlier` is None if there is only one."""
+
+    observer: ObserverState
+    present: Members
+    earlier: Members | None
+    is_leader: bool
+
+
+def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]]:
+    """Return the members that a list adds to the known ones, and those that it leaves out."""
+    known, listed, earlier = state.members.keys(), lists.present.keys(), lists.earlier
+    if lists.is_leader or not known:
+        added, missing = listed - known, known - listed
+    elif earlier is not None:
+        added, missing = listed - earlier.keys() - known, (earlier.keys() - listed) & known
+    else:
+        added, missing = set() if state.health.leader else listed - known, set()
+    # Another member may have applied a change a moment earlier.
+    since_ns = state.now_ns - lists.observer.valid_ns
+    just_changed = {change.node for change in state.changes if change.at_ns > since_ns and change.kind in _CHANGES}
+    outdated = {node for node in just_changed if earlier is None or (node in earlier) == (node in listed)}
+    return added - outdated, missing - outdated
+
+
+def _confirm_removals(
+    state: ClusterState, lists: _Lists, added: set[str], missing: set[str]
+) -> tuple[ClusterState, set[str]]:
+    """Return the state with its marks of dropped members, and which of the missing members count as removed."""
+    if lists.is_leader:
+        kept = tuple(change for change in state.changes if change.kind != "dropped" or change.node not in lists.present)
+        state = state if kept == state.changes else replace(state, changes=kept)
+    if not missing or _lead_themselves(state, missing, lists.observer):
+        return state, set()
+    is_forced = len(missing) > 1 and not added and not _is_agreed(state, lists.present)
+    return _drop(state, missing) if is_forced else (state, missing)
+
+
+def _seen_changes(lists: _Lists, added: set[str], removed: set[str]) -> list[PeerChange]:
+    """Return the changes that the observer's own lists show. The rest only corrects what the monitor knew."""
+    observer, listed, earlier, is_leader = lists
+    if earlier is None:
+        return []
+    changes = [PeerChange(node, "added", listed[node].address or None) for node in sorted(added - earlier.keys())]
+    if observer.capabilities.is_own_process or earlier != listed:
+        changes += [PeerChange(node, "removed") for node in sorted(removed) if is_leader or node in earlier]
+    return changes
 
 
 def _learner_ids(members: Members) -> set[str]:
@@ -136,8 +160,9 @@ def _listed(observer: ObserverState) -> Members | None:
     return None if observer.report.members is None else {member.id: member for member in observer.report.members.value}
 
 
-def _renamed(listed: Members, names: Mapping[str, str]) -> Members:
+def _renamed(listed: Members, state: ClusterState) -> Members:
     """Return a list with the present names, which its server may not know yet."""
+    names = {member.member_id: node for node, member in state.members.items() if member.member_id}
     return {names.get(member.member_id, node): member for node, member in listed.items()}
 
 

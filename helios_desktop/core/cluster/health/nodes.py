@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan, observers_by_node
 from helios_desktop.core.model.health import LOST, MemberHealth
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.report import MemberReport
@@ -35,20 +35,7 @@ def collect_nodes(
         known, observer = state.nodes.get(node), observers.get(node)
         found = NodeState(node, listed.address, listed.member_id)
         if observer is not None:
-            report = observer.report
-            status = None if report.status is None else report.status.value
-            uptime = None if _may_have_restarted(report, state.role_spans.get(node, ())) else report.uptime
-            found = replace(
-                found,
-                term=report.present_term,
-                commit_index=None if status is None else status.commit_index,
-                last_applied=None if status is None else status.applied_index,
-                reported_ns=None if status is None else status.at_ns,
-                is_stale=observer.freshness.is_stale or report.stopped is not None,
-                uptime_ns=None if uptime is None else uptime.value.current_ns,
-                history=None if report.uptime_history is None else report.uptime_history.value,
-                snapshot=report.snapshot,
-            )
+            found = _with_own_figures(found, observer, state.role_spans.get(node, ()))
         if node != leader and of_leader.status is not None:
             lag, lag_ns = _lag(node, evidence, of_leader)
             if lag is None and known is not None and not members[node].is_lost:
@@ -58,6 +45,24 @@ def collect_nodes(
             found = replace(found, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
         nodes[node] = known if known is not None and known == found else found
     return state.nodes if nodes == state.nodes else nodes
+
+
+def _with_own_figures(node: NodeState, observer: ObserverState, roles: Sequence[RoleSpan]) -> NodeState:
+    """Add what the member has reported about itself."""
+    report = observer.report
+    status = None if report.status is None else report.status.value
+    uptime = None if _may_have_restarted(report, roles) else report.uptime
+    return replace(
+        node,
+        term=report.present_term,
+        commit_index=None if status is None else status.commit_index,
+        last_applied=None if status is None else status.applied_index,
+        reported_ns=None if status is None else status.at_ns,
+        is_stale=observer.freshness.is_stale or report.stopped is not None,
+        uptime_ns=None if uptime is None else uptime.value.current_ns,
+        history=None if report.uptime_history is None else report.uptime_history.value,
+        snapshot=report.snapshot,
+    )
 
 
 def with_latest_figures(state: ClusterState) -> ClusterState:

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.state import MAX_SPANS, LeadershipSpan
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason, Writes
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.report import ProvedCondition, Role
+from helios_desktop.core.model.report import MemberStatus, ProvedCondition, Role
 
 _MAX_OVERLAPPING: Final = 100
 """Our choice, with a wide margin: an alarm can refuse writes for the time of many elections."""
@@ -64,13 +64,19 @@ def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], 
         if (status.term or 0) >= (last.term or 0) or status.at_ns > last.since_ns
     ]
     term, leader = max(named, default=(0, ""))
-    own = evidence.status(leader)
-    has_denied = own is not None and own.role is not Role.LEADER and (own.term is None or own.term > term)
-    # By a clock that is a little off, followers can name a leader before it has won.
-    has_stepped_down = own is not None and own.role is not Role.LEADER and own.term == term == last.term
-    if leader not in evidence.state.members or leader in losses or has_denied or has_stepped_down:
+    if leader not in evidence.state.members or leader in losses or _denies_leading(evidence.status(leader), term, last):
         return Leadership()
     return Leadership(True, leader, term or None)
+
+
+def _denies_leading(own: MemberStatus | None, term: int, last: LeadershipSpan) -> bool:
+    """Return whether a member's own log contradicts the followers that name it as the leader of `term`."""
+    if own is None or own.role is Role.LEADER:
+        return False
+    has_moved_on = own.term is None or own.term > term
+    # By a clock that is a little off, followers can name a leader before it has won.
+    has_stepped_down = own.term == term == last.term
+    return has_moved_on or has_stepped_down
 
 
 def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedCondition | None) -> MemberHealth:

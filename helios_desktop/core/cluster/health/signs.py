@@ -198,27 +198,37 @@ def why_blocked(evidence: Evidence, node: str) -> str:
     The phrase follows the member's name, as in `has no leader`. `node` must be in `evidence.observers`.
     """
     observer, statuses = evidence.observers[node], statuses_of(evidence, node)
-    blocked_ns = evidence.paced(BLOCKED_NS)
     if is_reported_stopped(observer):
         return "is stopped"
     measurements = evidence.measurements(node)
     if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
-        return (
-            "" if _was_late(evidence) and not measured_twice(evidence, node, "pending") else "does not answer requests"
-        )
+        is_own_fault = _was_late(evidence) and not measured_twice(evidence, node, "pending")
+        return "" if is_own_fault else "does not answer requests"
     if evidence.has_no_leader(node):
-        # Waiting is only useful if the end of a normal election would be reported meanwhile.
-        can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
-        since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
-        if can_wait and observer.report.has_role(Role.FOLLOWER):
-            since_ns = max(since_ns, unchanged_statuses(statuses, "has_leader")[-1].at_ns)
-        return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
+        return "" if _may_be_normal_election(evidence, node) else "has no leader"
     if evidence.leader_of(node) is None and _votes_in_vain(evidence, statuses):
         return "has no leader"
     if is_stuck_leader(evidence, node) or _appends_in_vain(evidence, statuses):
         return "commits nothing, although writes are pending"
-    standing = unchanged_statuses(statuses, "applied_index")
-    if _stood_ns(evidence, standing) < blocked_ns:
+    return _why_not_applying(evidence, node)
+
+
+def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
+    """Return whether a member has only just lost its leader, and would report the end of an election soon enough."""
+    observer, blocked_ns = evidence.observers[node], evidence.paced(BLOCKED_NS)
+    reports_quickly = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
+    if not reports_quickly or observer.report.role is None:
+        return False
+    since_ns = observer.report.role.at_ns
+    if observer.report.has_role(Role.FOLLOWER):
+        since_ns = max(since_ns, unchanged_statuses(statuses_of(evidence, node), "has_leader")[-1].at_ns)
+    return evidence.now_ns - since_ns < blocked_ns
+
+
+def _why_not_applying(evidence: Evidence, node: str) -> str:
+    """Return why a member's applied index stands still; "" if it does not, or the cluster may just be idle."""
+    standing = unchanged_statuses(statuses_of(evidence, node), "applied_index")
+    if _stood_ns(evidence, standing) < evidence.paced(BLOCKED_NS):
         return ""
     if (standing[0].unapplied and standing[1].unapplied) or measured_twice(evidence, node, "pending"):
         return "applies nothing, although writes are pending"

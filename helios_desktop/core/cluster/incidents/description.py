@@ -166,19 +166,10 @@ def describe_incident(
         zone: The time zone for the times in the texts.
         last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
     """
-    lasting = {known.key: known for known in state.open_incidents}.get(incident.key)
-    incident = lasting if lasting is not None and incident.until_ns is None else incident
-    if incident is not lasting and (outage := incident.outage) is not None and outage.ended_ns is None:
-        # No event says that an outage goes on, but the graphs show it.
-        same = (
-            other_outage.lasted_until_ns
-            for other_outage in state.outages[-100:]
-            if other_outage.began_ns == outage.began_ns
-        )
-        longer = replace(outage, lasted_until_ns=max([outage.lasted_until_ns, *same]))
-        incident = replace(incident, outages=tuple(longer if own is outage else own for own in incident.outages))
+    incident = _latest_version(incident, state)
+    is_open = any(incident is known for known in state.open_incidents)
     since_ns, over_ns = incident.since_ns, incident.over_ns
-    is_lasting = incident is lasting and over_ns is None
+    is_lasting = is_open and over_ns is None
     until_ns = max(since_ns, state.now_ns) if is_lasting else incident.lasted_until_ns(last_ns or since_ns)
     margin_ns = max(until_ns - since_ns, (MIN_RANGE_NS - (until_ns - since_ns)) // 2)
     rule = RULES.get(incident.cause)
@@ -186,16 +177,14 @@ def describe_incident(
     steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
     parts = parts_of([fault for fault in incident.faults if fault.cause in RULES])
     has_end = rule is None or bool(rule.ends) or len(parts) > 1
-    # An outage has one duration, which is that of the impact. Several faults have theirs in the timeline.
-    is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
-    has_duration = has_end and len(parts) <= 1 and not (is_outage or incident.is_countdown)
+    has_duration = has_end and _has_own_duration(incident, parts)
     return IncidentDescription(
         incident=incident,
         title=capitalized(title, *incident.nodes),
         duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
         period=("Since " if is_lasting and has_end else "")
         + _period(incident, over_ns if has_end else None, zone)
-        + _status(incident, is_open=incident is lasting),
+        + _status(incident, is_open=is_open),
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
         why="" if rule is None else _why(incident, rule, is_lasting=is_lasting),
@@ -207,6 +196,26 @@ def describe_incident(
         is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
         zone=zone,
     )
+
+
+def _latest_version(incident: Incident, state: ClusterState) -> Incident:
+    """Return the incident with what the state knows beyond its last event."""
+    for known in state.open_incidents:
+        if known.key == incident.key and incident.until_ns is None:
+            return known
+    outage = incident.outage
+    if outage is None or outage.ended_ns is not None:
+        return incident
+    # No event says that an outage goes on, but the graphs show it.
+    versions = [outage, *(other for other in state.outages[-100:] if other.began_ns == outage.began_ns)]
+    longer = replace(outage, lasted_until_ns=max(version.lasted_until_ns for version in versions))
+    return replace(incident, outages=tuple(longer if own is outage else own for own in incident.outages))
+
+
+def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
+    """An outage has one duration, which is that of the impact. Several faults have theirs in the timeline."""
+    is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
+    return len(parts) <= 1 and not (is_outage or incident.is_countdown)
 
 
 def _words(part: Part) -> dict[str, str]:
@@ -274,8 +283,7 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
 
 
 def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
-    outage, votes, parts = incident.outage, incident.votes, []
-    is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
+    outage, parts = incident.outage, []
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
         slow_ns = next((clue.at_ns for clue in incident.clues if clue.cause == "slow_writes"), 0)
         slow = "slow or failing" if incident.has_failed_writes else "slow"
@@ -291,6 +299,13 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     if parts:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
+    return _unmeasured_impact(incident, is_lasting=is_lasting)
+
+
+def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
+    """Return what can be said if writes were seen neither to stop nor to be slow."""
+    votes = incident.votes
+    is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
     if incident.cause == "stopped" and not incident.main.is_probable and votes is not None and not votes.left:
         return Statement("Stopped while no member was running.")
     if incident.is_logged and votes is not None and votes.left < votes.quorum:

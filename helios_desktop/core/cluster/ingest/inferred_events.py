@@ -150,8 +150,10 @@ def _state_change(
         return
     body = StateChange(text(old_role).capitalize(), text(new_role).capitalize(), new.present_term or 0)
     event = inferred("state_change", node, body, observation, last)
-    # The last status may have been old when it arrived.
-    yield replace(event, after_ns=old.status.value.after_ns) if old.status and old.status.observation == last else event
+    if old.status is not None and old.status.observation == last:
+        # That status may have been old when it arrived.
+        event = replace(event, after_ns=old.status.value.after_ns)
+    yield event
 
 
 def _new_snapshot(
