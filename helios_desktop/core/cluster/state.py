@@ -34,6 +34,8 @@ from helios_desktop.core.model.topics import Topic
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
 """A status is stale after two missed periods, plus a second for the network."""
+_EARLY_NS: Final = NS // 2
+"""A periodic message can seem this much too early, because the one before it was late."""
 MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
 NO_ANSWER: Final = frozenset(
@@ -298,9 +300,30 @@ class ObserverState(Struct, frozen=True, gc=False):
         return is_own_server and self.connection.phase is Phase.BACKOFF and self.connection.cause is Cause.REFUSED
 
     @property
+    def answers_without_status(self) -> bool:
+        """Whether the server is connected, but has sent errors in place of two statuses. One failure can be chance."""
+        period_ns, topic = self.capabilities.status_period_ns, self.traffic.topics[Topic.STATUS]
+        last_ns = max(self.freshness.last_status_ns or 0, topic.resumed_ns)
+        if self.error is None or self.error.at_ns <= last_ns or not topic.requested:
+            return False
+        # A gateway greets a new connection with a status.
+        second_due_ns = max(last_ns + period_ns, self.connection.connected_ns) + period_ns
+        is_second_error = self.error.at_ns > second_due_ns - _EARLY_NS
+        is_second_missing = (self.traffic.last_ns or 0) > second_due_ns + 2 * NS
+        return self.connection.phase in RECEIVING and (is_second_error or is_second_missing)
+
+    @property
+    def last_sign_ns(self) -> EpochNs | None:
+        """When the last sign of the member arrived. Pongs and errors alone only show that a gateway lives."""
+        if self.answers_without_status:
+            return self.freshness.last_status_ns or self.connection.connected_ns
+        return self.traffic.last_ns
+
+    @property
     def gone_ns(self) -> int:
-        """If the server is down, it was by this time: its connection failed, or a message was due. 0 if unknown."""
-        due_ns = self.traffic.last_ns and self.traffic.last_ns + self.capabilities.status_period_ns
+        """If the member is down, it was by this time: its connection failed, or a message was due. 0 if unknown."""
+        last_ns = self.last_sign_ns
+        due_ns = last_ns and last_ns + self.capabilities.status_period_ns
         return min(filter(None, (self.connection.lost_ns, due_ns)), default=0)
 
     @property

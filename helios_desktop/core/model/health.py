@@ -92,11 +92,13 @@ class Silence(Struct, frozen=True, gc=False):
 
     Attributes:
         gone_ns: If the member is down, it was by this time.
-        is_refused: The server refuses connections. Otherwise it does not answer.
+        is_refused: The server refuses connections.
+        error: What the server sends in place of the member's status; "" if it does not answer.
     """
 
     gone_ns: EpochNs
     is_refused: bool
+    error: str = ""
 
 
 class MemberHealth(Struct, frozen=True, gc=False):

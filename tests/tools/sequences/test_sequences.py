@@ -51,17 +51,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "outage absent: outage of 26.4 s (35 to 61 s)",
         "long outage without a critical alert: outage of 26.4 s (35 to 61 s)",
     ],
-    # A gateway that outlives its node hides that the node is down.
+    # The node already reports, half a second before it has joined its leader.
     "sidecar-all-killed": ["false statement: node1 is reachable (1 s between 70 and 70 s)"],
-    "sidecar-five-transfer-and-rolling-restart": [
-        "long fault without an alert: restart of node3 (30 to 47 s)",
-        "long fault without an alert: restart of node1 (50 to 66 s)",
-    ],
-    "sidecar-follower-dead-from-the-start": [
-        "missed: kill of node2 (-16 to 70 s)",
-        "long fault without an alert: kill of node2 (-16 to 70 s)",
-    ],
-    "sidecar-majority-killed": ["missed: kill of node3 (20 to 62 s)", "missed: kill of node1 (20 to 62 s)"],
     "sidecar-two-gateways-down-idle": [
         "outage stated too widely: unproved outage of 41.2 to 48.7 s (16 to 65 s) lasted 0.0 s"
     ],

@@ -72,6 +72,11 @@ def test_three_of_five_lost_is_an_outage_with_a_critical_alert(dialect: str) -> 
     check_loss_of_followers(1, Setup(5, dialect, tuple(range(5))), 3, "kill")
 
 
+@pytest.mark.parametrize("lost", [1, 2])
+def test_nodes_that_die_behind_their_gateways_are_judged_rightly(lost: int) -> None:
+    check_loss_of_followers(1, Setup(3, "guide", (0, 1, 2), has_sidecars=True), lost, "kill")
+
+
 @pytest.mark.slow
 @examples(12)
 @given(st.data(), st.integers(2, 7), st.sampled_from(DIALECTS), st.sampled_from(["kill", "freeze"]))

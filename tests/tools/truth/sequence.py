@@ -37,6 +37,7 @@ class Setup:
     """The surroundings of a sequence. `watched` are places in the list of members, which begins with the leader.
 
     With the dialect "guide", the Raft can behave like PySyncObj (`is_patient`), and the messages can have `spellings`.
+    With `has_sidecars`, each gateway outlives its node, and then sends the guide's `error` in place of each status.
     """
 
     nodes: int
@@ -44,6 +45,7 @@ class Setup:
     watched: tuple[int, ...]
     is_patient: bool = False
     spellings: tuple[str, ...] = ()
+    has_sidecars: bool = False
 
 
 def random_setup(seed: int, nodes: int | None = None, dialect: str = "") -> Setup:
@@ -55,7 +57,10 @@ def random_setup(seed: int, nodes: int | None = None, dialect: str = "") -> Setu
     if setup.dialect != "guide":
         return setup
     return replace(
-        setup, is_patient=rng.random() < 0.5, spellings=tuple(name for name in SPELLINGS if rng.random() < 0.4)
+        setup,
+        is_patient=rng.random() < 0.5,
+        spellings=tuple(name for name in SPELLINGS if rng.random() < 0.4),
+        has_sidecars=rng.random() < 0.4,
     )
 
 
@@ -98,7 +103,9 @@ class SequenceRun(Run):
 
     def __init__(self, seed: int, setup: Setup, plan: Callable[[list[str]], list[TrueFault]] | None = None) -> None:
         self.setup = setup
-        kind = ", ".join([setup.dialect, *["patient"] * setup.is_patient, *setup.spellings])
+        kind = ", ".join(
+            [setup.dialect, *["patient"] * setup.is_patient, *["sidecars"] * setup.has_sidecars, *setup.spellings]
+        )
         self.name = f"seed {seed} ({kind}, {len(setup.watched)} of {setup.nodes} watched)"
         super().__init__(Scenario("sequence", True, setup.nodes), setup.dialect, seed)
         planned = plan(self._members) if plan else random_faults(seed, self._members)
@@ -125,6 +132,7 @@ class SequenceRun(Run):
         watched = [self.gateways[self._members[place]] for place in self.setup.watched]
         for gateway in watched:
             gateway.spellings = self.setup.spellings
+            gateway.is_own_process = self.setup.has_sidecars
         self._monitor = RecordingMonitor(watched, self.queue, self._rng)
         return {}
 

@@ -220,11 +220,19 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
         # An election that it has won since its last report counts like a commit.
         terms = filter(None, (other.report.term for other in evidence.valid.values()))
         elected_ns = max((known.at_ns for known in terms if _term(observer) < known.value == term), default=0)
-        has_committed = has_committed_since(evidence, observer.gone_ns) and not is_commit_overdue(evidence)
+        has_committed = has_committed_since(evidence, _status_missing_ns(observer)) and not is_commit_overdue(evidence)
         return has_committed or evidence.now_ns - elected_ns <= evidence.cut_off_ns
     # If the member stopped together with its server, the others notice that soon.
     has_ended = observer.is_refused or observer.report.stopped is not None
     return not has_ended or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns
+
+
+def _status_missing_ns(observer: ObserverState) -> int:
+    """Return since when a member has not reported, whatever else its server still sends."""
+    last_ns = observer.freshness.last_status_ns
+    return (
+        observer.gone_ns if last_ns is None else min(observer.gone_ns, last_ns + observer.capabilities.status_period_ns)
+    )
 
 
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:

@@ -43,7 +43,7 @@ class MemberFacts:
         report: The last report of `observer`, however old; an empty one if there is none.
         status: Its current status, if any.
         role: The role in its current report.
-        last_message_ns: When the monitor last got a message from its server; None if it never did.
+        last_sign_ns: When the monitor last had a sign of it; None if it never did.
         witness: The peer whose report shows whether the member responds; "" for none.
         contact: What the witness reports about the member.
         is_lost_by_witness: The witness gets no responses from the member.
@@ -57,7 +57,7 @@ class MemberFacts:
         self.report = _NO_REPORT if self.observer is None else self.observer.report
         self.status = evidence.status(node)
         self.role = self.report.role.value if self.valid and self.report.role else Role.UNKNOWN
-        self.last_message_ns = None if self.observer is None else self.observer.traffic.last_ns
+        self.last_sign_ns = None if self.observer is None else self.observer.last_sign_ns
         self.is_leader = node == leadership.leader
         self.has_no_leader = evidence.has_no_leader(node)
         self.has_metrics = node in evidence.measured
@@ -81,13 +81,15 @@ class MemberFacts:
     @property
     def silence(self) -> Silence | None:
         """How its server fails, if the member is not responding to the monitor and no peer can say more."""
-        server = self.silent
-        return None if server is None else Silence(server.gone_ns, server.connection.failure is Cause.REFUSED)
+        if (server := self.silent) is None:
+            return None
+        error = server.error.value if server.error and server.answers_without_status else ""
+        return Silence(server.gone_ns, server.connection.failure is Cause.REFUSED, error)
 
     @property
     def silent_since_ns(self) -> int | None:
         """When the last sign of a silent member arrived, or else when its connection failed."""
-        return None if self.silent is None else self.silent.traffic.last_ns or self.silent.gone_ns
+        return None if self.silent is None else self.silent.last_sign_ns or self.silent.gone_ns
 
     # The leader
 
@@ -185,9 +187,9 @@ class MemberFacts:
     @property
     def last_seen_ns(self) -> int:
         """When the monitor or the witness last had a sign of it. A new leader only knows about its own term."""
-        if self.contact is None or not self.last_message_ns:
+        if self.contact is None or not self.last_sign_ns:
             return self.contact_lost_ns
-        return min(self.contact_lost_ns, max(self.last_message_ns, self.contact.contact_ns or 0))
+        return min(self.contact_lost_ns, max(self.last_sign_ns, self.contact.contact_ns or 0))
 
     @property
     def has_gateway_gone_first(self) -> bool:
@@ -217,7 +219,7 @@ class MemberFacts:
         responded_ns = self.contact.contact_ns or 0
         earliest_ns = evidence.now_ns - evidence.valid[self.witness].valid_ns - evidence.paced(_CONTACT_AGE_NS)
         if self.observer is not None and self.valid is None and not self.has_metrics:
-            earliest_ns = max(earliest_ns, (self.last_message_ns or 0) + self.observer.capabilities.status_period_ns)
+            earliest_ns = max(earliest_ns, (self.last_sign_ns or 0) + self.observer.capabilities.status_period_ns)
         if responded_ns < earliest_ns:
             return False
         return self._is_steady_process if evidence.capabilities.is_own_process else self._has_joined(responded_ns)
@@ -381,7 +383,7 @@ class MemberFacts:
         observer = self.observer
         if observer is None or not (self.evidence.has_peer_reports and self.report.has_role(Role.LEADER)):
             return False
-        silent_ns = self.evidence.now_ns - (self.last_message_ns or 0)
+        silent_ns = self.evidence.now_ns - (self.last_sign_ns or 0)
         is_gone = observer.is_refused or silent_ns > observer.valid_ns
         is_recent = silent_ns <= _REPLACED_WITHIN * observer.valid_ns
         return is_gone and is_recent and self._have_others_moved_on and not self._has_outlived_server
@@ -398,7 +400,7 @@ class MemberFacts:
     def _has_outlived_server(self) -> bool:
         """Commits that needed it were seen after its next message was due."""
         evidence, term = self.evidence, self.report.present_term
-        due_ns = (self.last_message_ns or 0) + evidence.capabilities.status_period_ns
+        due_ns = (self.last_sign_ns or 0) + evidence.capabilities.status_period_ns
         has_committed = any(rise.term == term and rise.after_ns > due_ns for rise in evidence.state.writes.rises)
         return has_committed or is_any_back({self.node: due_ns}, evidence)
 

@@ -205,7 +205,7 @@ CASES: Final = (
         _UNREACHABLE,
         "responds neither to the monitor nor to its peers",
         lambda m: m.missing_link_report,
-        lambda m: m.last_message_ns,
+        lambda m: m.last_sign_ns,
     ),
     Case(
         "refusing",
@@ -213,7 +213,7 @@ CASES: Final = (
         _UNREACHABLE,
         "refuses connections",
         _latest_report,
-        lambda m: m.last_message_ns,
+        lambda m: m.last_sign_ns,
     ),
     Case(
         "replaced_leader",
@@ -221,7 +221,7 @@ CASES: Final = (
         _UNREACHABLE,
         "stopped reporting, and was replaced as leader",
         _latest_report,
-        lambda m: m.last_message_ns,
+        lambda m: m.last_sign_ns,
     ),
     Case(
         "just_added",

@@ -1,6 +1,7 @@
 """Which members do not respond to the monitor? That only counts if no server reports on its peers.
 
 It is then the only sign of a dead member. The words must leave open whether the node or only its gateway is down.
+A gateway that sends errors in place of statuses is no sign of its node either.
 """
 
 from typing import Final
@@ -58,6 +59,9 @@ def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
     if observer.connection.failure is Cause.REFUSED:
         # By then, each of the others has reported again, which shows what the loss means for writes.
         return evidence.now_ns > max(observer.gone_ns, seen_ns + _MARGIN_NS) + period_ns
+    watched_ns = max(seen_ns, awake_since_ns(state)) + period_ns
+    if observer.answers_without_status:
+        return evidence.now_ns > watched_ns + _MARGIN_NS
     # If the monitor has lost its own network, or has slept, the others are just as silent.
     others_ns = max(other.traffic.last_ns or 0 for other in evidence.valid.values())
-    return others_ns > max(observer.gone_ns, max(seen_ns, awake_since_ns(state)) + period_ns) + _MARGIN_NS
+    return others_ns > max(observer.gone_ns, watched_ns) + _MARGIN_NS

@@ -36,11 +36,13 @@ class Plain(FoldDriver):
         spell: Callable[[dict[str, Any]], None] = lambda _data: None,
         *,
         writes: int = 50,
+        failing: Collection[str] = (),
     ) -> None:
         super().__init__(*map(_address, nodes))
         self.nodes, self.spell, self.writes, self.commit = nodes, spell, writes, 100
         self.own: dict[str, dict[str, Any]] = {node: {} for node in nodes}
         self.silent: set[str] = set()
+        self.failing = set(failing)
         self.run(30)
 
     def run(self, seconds: int) -> list[ClusterHealth]:
@@ -69,7 +71,10 @@ class Plain(FoldDriver):
         self.frame(_address(node), "uptime", {"current_uptime": f"{seconds}s"}, timestamp=format_timestamp(self.now_ns))
 
     def report(self, node: str) -> None:
-        """Send a `status` message."""
+        """Send a `status` message, or for a `failing` node the guide's `error` in its place."""
+        if node in self.failing:
+            self.frame(_address(node), "error", {"error": "Failed to retrieve cluster status"})
+            return
         peers = [other for other in self.nodes if other != node]
         data: dict[str, Any] = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 1}
         data |= {"leader": "node1"}

@@ -1,7 +1,7 @@
 """So many members do not respond that the others are no quorum, and nothing has been committed since.
 
 Only their gateways may be down. So this is critical, but writes are only probably stopped, and a commit ends it.
-If the cluster was idle before, the alert is critical only after 15 s.
+If the cluster was idle before, the alert is critical only after 15 s, unless the others report that they are blocked.
 """
 
 from collections.abc import Iterator
@@ -29,7 +29,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     count, what = len(silent), "do not respond" if silent[1:] else "does not respond"
     if count < lost and not evidence.lacks_quorum_without(count):
         count, what = lost, "take no part"
-    is_due = was_busy_at(evidence, since_ns) or facts.now_ns - since_ns >= _IDLE_NS
+    is_observed = was_busy_at(evidence, since_ns) or evidence.valid.keys() <= facts.writes.blocked.keys()
+    is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
     yield Finding(
         nodes=tuple(silent),
         text=f"Writes are probably stopped: {members_text(others)} {'have' if others[1:] else 'has'} committed nothing "

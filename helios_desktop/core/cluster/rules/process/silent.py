@@ -7,18 +7,21 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_back
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant, is_back
 from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
 
 _REFUSED: Final = "Connection refused: the node or its gateway is down"
+_WITHOUT_STATUS: Final = "The gateway answers, but gets no status from the node"
 _UNANSWERED: Final = "The node or its gateway is down, or cut off"
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
-        if member.silence is not None:
-            detail = _REFUSED if member.silence.is_refused else _UNANSWERED
-            yield replace(loss(member, f"{member.id} does not respond. {detail}."), detail=detail)
+        if (silence := member.silence) is not None:
+            detail = _WITHOUT_STATUS if silence.error else _REFUSED if silence.is_refused else _UNANSWERED
+            clue = Clue(kind="silent:without_status") if silence.error else None
+            yield replace(loss(member, f"{member.id} does not respond. {detail}.", clue=clue), detail=detail)
 
 
 def _responds(facts: Facts, node: str) -> bool:
@@ -43,5 +46,11 @@ RULE = Rule(
         Step("If they are, check the network and any proxy between this machine and {host}."),
     ),
     review=(Step("Check whether the node or only its gateway was down at {at}.", "", ON_HOST + "journalctl {period}"),),
+    variants={
+        "without_status": Variant(
+            "the gateway{pl} of {who} answered, but sent errors in place of {its} status",
+            (Step("Check whether {nodes} can be reached from the gateway, and whether the process is running."),),
+        )
+    },
     can_see=_responds,
 )

@@ -1,0 +1,70 @@
+"""Gateways that outlive their nodes, and send the guide's `error` in place of each status."""
+
+import pytest
+
+from helios_desktop.core.model.health import Health, Writes
+from tests.core.cluster.health.test_plain_servers import Plain
+from tests.support.fold_driver import THREE
+
+
+@pytest.mark.parametrize("writes", [0, 50])
+def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> None:
+    cluster = Plain(writes=writes)
+    cluster.failing = {"node2"}
+    seen = cluster.run(40)
+    assert {(health.level, health.headline) for health in seen[5:]} == {(Health.DEGRADED, "node2 does not respond")}
+    assert "gateway answers" in seen[-1].detail
+    assert cluster.alerts() == [(39, "warning")]
+
+
+def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
+    cluster = Plain(failing=["node2"])
+    (incident,) = cluster.state.open_incidents
+    assert (incident.cause, incident.nodes, incident.is_begin_seen) == ("silent", ("node2",), False)
+    assert [level for _at, level in cluster.alerts()] == ["warning"]
+
+
+def test_single_failed_statuses_raise_no_incident_whatever_else_arrives() -> None:
+    cluster = Plain()
+    for second in range(60):
+        cluster.failing = {"node2"} if second % 10 == 0 else set()
+        cluster.frame("node2:8080", "pong", None)
+        assert not cluster.run(1)[0].findings
+
+
+def test_errors_between_statuses_raise_no_incident() -> None:
+    cluster = Plain()
+    for _second in range(30):
+        cluster.frame("node2:8080", "error", {"error": "disk is almost full"})
+        assert cluster.run(1)[0].level is Health.HEALTHY
+
+
+def test_gateway_that_reports_its_error_only_once_is_no_sign_of_its_node_either() -> None:
+    cluster = Plain()
+    cluster.failing = {"node2"}
+    cluster.run(1)
+    cluster.silent = {"node2"}
+    for _second in range(10):
+        cluster.frame("node2:8080", "pong", None)
+        cluster.run(1)
+    assert cluster.state.health.members["node2"].silence
+
+
+def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_leader() -> None:
+    cluster = Plain(writes=0)
+    cluster.failing = set(THREE[:2])
+    cluster.own["node3"] = {"state": "Candidate", "leader": ""}
+    cluster.run(30)
+    assert next(at for at, level in cluster.alerts() if level == "critical") <= 37
+
+
+@pytest.mark.parametrize("sends_errors", [True, False])
+def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_without_a_status(sends_errors: bool) -> None:
+    cluster, seen = Plain(), []
+    (cluster.failing if sends_errors else cluster.silent).update(THREE[:2])
+    for _second in range(40):
+        for node in THREE:
+            cluster.frame(f"{node}:8080", "pong", None)
+        seen += cluster.run(1)
+    assert len({health.text for health in seen[15:]}) == 1
+    assert (seen[-1].writes, seen[-1].leader) == (Writes.WORKING, "node1")
