@@ -21,7 +21,7 @@ from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.incident import CALM_NS, Incident
+from helios_desktop.core.model.incident import CALM_NS, WITHDRAWAL, Certainty, Incident
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, EpochNs
@@ -130,6 +130,8 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         )
         is_complete = health.writes is Writes.WORKING or is_redundant
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
+        if any(outage.certainty is Certainty.SUSPECTED and outage.is_lasting for outage in incident.outages):
+            text += " The cluster was idle, so it may be only the gateways that have failed."
         severity, due, named = find_urgency(incident, fresh_since_ns(state))
         if any(trouble.name == PAST_OUTAGE for trouble in due) and not incident.worst_outage and incident.outage:
             text += f" {as_sentence(incident.outage.phrase)}" if incident.outage.ended_ns else ""
@@ -138,8 +140,10 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
 
 def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
     for event in events:
-        if isinstance(event.body, Incident) and event.body.until_ns is not None:
-            yield ("incident", event.body.subject), EndedCondition(event.body.sentence, event.body.until_ns)
+        if isinstance(incident := event.body, Incident) and incident.until_ns is not None:
+            is_withdrawn = incident.withdrawn_outages and not incident.worst_outage
+            text = f"{incident.sentence} {WITHDRAWAL}" if is_withdrawn else incident.sentence
+            yield ("incident", incident.subject), EndedCondition(text, incident.until_ns)
 
 
 def is_reporting(observer: ObserverState) -> bool:

@@ -20,6 +20,7 @@ CALM_NS: Final = 30 * NS
 _SERIOUS_NS: Final = 8 * NS  # in our runs, an election of the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
 """Each event has a copy of the spans, so endless trouble continues in a new incident."""
+WITHDRAWAL: Final = "The alarm that writes were probably stopped is withdrawn: nothing supports it."
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"
@@ -36,7 +37,8 @@ class Certainty(StrEnum):
     """How sure it is that an outage hit the whole cluster."""
 
     PROVED = "proved"
-    PROBABLE = "probable"  # so many members did not respond to the monitor that the rest is no quorum
+    PROBABLE = "probable"  # too few members responded for a quorum, and commits ended or the others were blocked
+    SUSPECTED = "suspected"  # too few members responded, but the cluster was idle, so nothing else shows it
     LOCAL = "local"  # the observed members could not write, but the others could form a quorum
 
 
@@ -77,7 +79,7 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def is_probable(self) -> bool:
         """Whether the outage is a guess, because too many members did not respond."""
-        return self.certainty is Certainty.PROBABLE
+        return self.certainty in (Certainty.PROBABLE, Certainty.SUSPECTED)
 
     @property
     def is_lasting(self) -> bool:
@@ -409,6 +411,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     spans: Annotated[tuple[Span, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
     """The periods without writes, oldest first. Each outage belongs to only one incident."""
+    withdrawn_outages: tuple[Outage, ...] = ()
+    """The guessed outages that nothing supported afterwards. They were moved here from `outages`."""
     unlisted_outages: int = 0
     """How many outages are missing from `outages`. Recordings of version 0.2.0 have only the longest outage."""
     clues: tuple[Clue, ...] = ()
@@ -475,7 +479,19 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """
         if not self.is_logged and any(outage.is_serious for outage in self.outages):
             return Severity.CRITICAL
-        return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.spans)])
+        return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.upheld_spans)])
+
+    @property
+    def upheld_spans(self) -> tuple[Span, ...]:
+        """The spans, without the alarms about `withdrawn_outages`."""
+        if not self.withdrawn_outages:
+            return self.spans
+        withdrawn = [(outage.began_ns[0], outage.ended_ns or 0) for outage in self.withdrawn_outages]
+        return tuple(
+            span
+            for span in self.spans
+            if span.cause != "silent_quorum" or not any(since <= span.found_ns <= until for since, until in withdrawn)
+        )
 
     @property
     def since_ns(self) -> EpochNs:
@@ -592,7 +608,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         if self.slow_s >= NOTICEABLE_S:
             return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
         is_proved = self.wrote and not self.outages and self.unknown_s < NOTICEABLE_S and self.new_leader is None
-        return "Writes continued." if is_proved and self.is_begin_seen else ""
+        return "Writes continued." if is_proved and self.is_begin_seen and not self.withdrawn_outages else ""
 
     @property
     def sentence(self) -> str:

@@ -53,9 +53,6 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     ],
     # The node already reports, half a second before it has joined its leader.
     "sidecar-all-killed": ["false statement: node1 is reachable (1 s between 70 and 70 s)"],
-    "sidecar-two-gateways-down-idle": [
-        "outage stated too widely: unproved outage of 41.2 to 48.7 s (16 to 65 s) lasted 0.0 s"
-    ],
     # Two faults are missed beside a third.
     "seed 1": [
         "missed: partition of node1 (51 to 64 s)",

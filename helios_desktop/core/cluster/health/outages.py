@@ -1,7 +1,8 @@
 """For how long could the cluster not write? This is the only place that measures an outage.
 
 `_Facts` names what is known. The main path is `update_outages`: an outage begins, is extended while reports show it,
-and ends with the next write. The exceptions of each step follow it, and `restart_proofs.py` adds what uptimes prove.
+and ends with the next write. The exceptions of each step follow it. Afterwards, `restart_proofs.py` adds what uptimes
+prove, and `withdrawals.py` removes the guesses that nothing supports.
 
 Neither end is seen exactly: it began within `began_ns`, and ended between `lasted_until_ns` and `ended_ns`.
 """
@@ -12,7 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, is_busy, was_busy_at
+from helios_desktop.core.cluster.health.commits import BUSY_GAP_NS, MAX_GAP_NS, is_busy, was_busy_at
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import (
     ELECTION_NS,
@@ -28,6 +29,7 @@ from helios_desktop.core.cluster.health.signs import (
     WARM_UP_NS,
     statuses_of,
 )
+from helios_desktop.core.cluster.health.withdrawals import without_unsupported_guesses
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, Rise
@@ -35,6 +37,8 @@ from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.timestamps import NS
 
+_REGULAR_WRITES: Final = 3
+"""With so many writes in `MAX_GAP_NS`, their end means something. Our choice: an idle cluster has one or two."""
 _MAX_UNSEEN_NS: Final = 60 * NS
 """If the writes before and after an election are further apart, they do not measure it. Our choice."""
 
@@ -204,7 +208,9 @@ def _in_hindsight(facts: _Facts) -> tuple[Outage, ...]:
     outages = facts.state.outages
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
         outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.blind_until_ns))
-    return outages if _is_open(outages) else with_restart_proofs(facts.evidence, outages)
+    if not _is_open(outages):
+        outages = with_restart_proofs(facts.evidence, outages)
+    return without_unsupported_guesses(facts.evidence, facts.leadership, facts.verdict, outages)
 
 
 def _has_ended_unseen(outage: Outage, facts: _Facts) -> bool:
@@ -251,7 +257,13 @@ def _begin_with_silence(facts: _Facts) -> Outage:
     earliest_ns, latest_ns = silent_ns - facts.period_ns, silent_ns
     if was_busy_at(facts.evidence, silent_ns):
         earliest_ns, latest_ns = facts.rises[-1].after_ns, facts.rises[-1].at_ns
-    return Outage((earliest_ns, latest_ns), latest_ns, is_begin_seen=facts.history.since_ns < silent_ns)
+    recent_writes = sum(rise.at_ns > silent_ns - MAX_GAP_NS for rise in facts.rises)
+    return Outage(
+        (earliest_ns, latest_ns),
+        latest_ns,
+        certainty=Certainty.PROBABLE if recent_writes >= _REGULAR_WRITES else Certainty.SUSPECTED,
+        is_begin_seen=facts.history.since_ns < silent_ns,
+    )
 
 
 def _begins_with_last_write(facts: _Facts) -> bool:
@@ -305,7 +317,8 @@ def _beginning_after(outage: Outage, rise: Rise) -> Outage:
 def _certainty(outage: Outage, facts: _Facts) -> Certainty:
     """Return the certainty of the whole outage. A new one counts as proved until the reports cast doubt on it."""
     if facts.verdict.is_probably_stopped:
-        return Certainty.PROBABLE
+        is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
+        return Certainty.SUSPECTED if is_only_silence else Certainty.PROBABLE
     if facts.is_unproved:
         return Certainty.PROBABLE if outage.is_probable else Certainty.LOCAL
     # What is proved now holds for the time before only if the members that were missing wrote nothing meanwhile.

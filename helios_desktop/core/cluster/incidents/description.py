@@ -29,6 +29,7 @@ from helios_desktop.core.model.incident import (
     KEPT_RUNNING_CLUE,
     LOST_CLUE,
     NOTICEABLE_S,
+    WITHDRAWAL,
     Clue,
     Ending,
     Incident,
@@ -306,6 +307,8 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
     """Return what can be said if writes were seen neither to stop nor to be slow."""
     votes = incident.votes
     is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
+    if incident.withdrawn_outages:
+        return Statement("Unknown.", WITHDRAWAL)
     if incident.cause == "stopped" and not incident.main.is_probable and votes is not None and not votes.left:
         return Statement("Stopped while no member was running.")
     if incident.is_logged and votes is not None and votes.left < votes.quorum:

@@ -12,7 +12,8 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.sentences import members_text, sorted_names
+from helios_desktop.core.model.incident import Certainty
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 _IDLE_NS: Final = 12 * NS
@@ -24,17 +25,19 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return
     evidence, since_ns = facts.evidence, facts.outage_since_ns or facts.now_ns
     silent = sorted_names(node for node in evidence.voters if facts.members[node].silence)
-    others = sorted_names(evidence.valid)
     lost = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
     count, what = len(silent), "do not respond" if silent[1:] else "does not respond"
     if count < lost and not evidence.lacks_quorum_without(count):
         count, what = lost, "take no part"
     is_observed = was_busy_at(evidence, since_ns) or evidence.valid.keys() <= facts.writes.blocked.keys()
     is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
+    text = f"Writes are probably stopped: a quorum needs {evidence.quorum} nodes."
+    if any(outage.certainty is Certainty.SUSPECTED for outage in facts.state.outages[-1:]):
+        do_answer = any(member.silence and member.silence.error for member in facts.members.values())
+        text = f"Writes are probably stopped, unless only the gateways {'have failed' if do_answer else 'are down'}."
     yield Finding(
         nodes=tuple(silent),
-        text=f"Writes are probably stopped: {members_text(others)} {'have' if others[1:] else 'has'} committed nothing "
-        f"since, and a quorum needs {evidence.quorum} nodes.",
+        text=text,
         level=Health.CRITICAL,
         severity=Severity.CRITICAL if is_due else Severity.WARNING,
         since_ns=since_ns,

@@ -1,0 +1,88 @@
+"""An outage that was only guessed from silence is withdrawn if nothing supports it."""
+
+from collections.abc import Collection
+
+import pytest
+
+from helios_desktop.core.cluster.incidents.rows import incident_rows
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.incident import WITHDRAWAL
+from helios_desktop.core.timeline.faults import rows_of_incident
+from tests.core.cluster.health.test_outages import come_back, running_for_a_day
+from tests.core.cluster.health.test_plain_servers import Plain
+from tests.support.fold_driver import THREE
+from tests.tools.lab.replay import replay_with_history
+
+OLD_UPTIME_S = 86_440
+
+
+def in_alarm(silent: Collection[str] = THREE[1:], writes: int = 0) -> Plain:
+    cluster = running_for_a_day(writes=writes)
+    cluster.fail(silent)
+    assert cluster.run(40)[-1].level is Health.CRITICAL
+    return cluster
+
+
+@pytest.mark.parametrize("silent", [THREE[1:], THREE[:2]])
+def test_idle_cluster_whose_gateways_return_with_their_old_uptimes_had_no_outage(silent: tuple[str, ...]) -> None:
+    cluster = in_alarm(silent)
+    assert cluster.state.health.detail == "Writes are probably stopped, unless only the gateways are down."
+    come_back(cluster, silent, OLD_UPTIME_S)
+    cluster.run(60)
+    (row,) = incident_rows(cluster.events)
+    assert (cluster.state.outages, row.incident.record()["outages"]) == ((), [])
+    assert (row.severity, row.writes, len(row.incident.withdrawn_outages)) == (Severity.WARNING, "", 1)
+    assert [inner.type for inner in rows_of_incident(row)] == ["fault", "fault"]
+    *_earlier, alarm, closing = replay_with_history(cluster.observations, 0)[1].notifications
+    assert (alarm.level, closing.level) == ("critical", "resolved")
+    assert "only the gateways" in alarm.text
+    assert closing.text.endswith(WITHDRAWAL)
+
+
+def test_guess_is_withdrawn_only_when_the_last_node_is_back() -> None:
+    cluster = in_alarm()
+    come_back(cluster, ["node2"], OLD_UPTIME_S)
+    cluster.run(100)
+    assert cluster.state.outages
+    come_back(cluster, ["node3"], OLD_UPTIME_S + 100)
+    cluster.run(5)
+    assert not cluster.state.outages
+
+
+@pytest.mark.parametrize("support", ["commits ended", "new term", "restart", "no uptime", "no leader"])
+def test_guess_stays_if_anything_supports_it(support: str) -> None:
+    cluster = in_alarm(writes=50 if support == "commits ended" else 0)
+    if support == "no leader":
+        cluster.own["node1"] = {"state": "Follower", "leader": ""}
+        cluster.run(15)
+    cluster.elect("node1", 2 if support == "new term" else 1)
+    come_back(cluster, ["node2"], OLD_UPTIME_S + 15)
+    cluster.reconnect(["node3"])
+    if support != "no uptime":
+        cluster.report_uptime("node3", 1 if support == "restart" else OLD_UPTIME_S + 15)
+    cluster.run(60)
+    assert cluster.state.outages[0].verb == "probably stopped"
+
+
+@pytest.mark.parametrize("writes", [0, 50])
+@pytest.mark.parametrize("are_back", [False, True])
+def test_commit_withdraws_the_guess_if_the_nodes_stay_silent(writes: int, are_back: bool) -> None:
+    cluster = in_alarm(writes=writes)
+    cluster.writes = 50
+    cluster.run(5)
+    cluster.reconnect(THREE[1:] if are_back else ())
+    cluster.run(20)
+    (row,) = incident_rows(cluster.events)
+    assert len(cluster.state.outages) == len(row.incident.outages) == are_back
+
+
+def test_uptimes_that_arrive_after_the_incident_has_closed_change_nothing() -> None:
+    cluster = in_alarm()
+    cluster.reconnect(THREE[1:])
+    cluster.run(60)
+    for node in THREE:
+        cluster.report_uptime(node, OLD_UPTIME_S + 60)
+    cluster.run(5)
+    (row,) = incident_rows(cluster.events)
+    assert cluster.state.outages == row.incident.outages != ()
