@@ -356,6 +356,11 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return is_pressing, self.severity, self.ending is Ending.EXPIRED, (self.until_ns or 0) - self.since_ns
 
     @property
+    def is_length_unknown(self) -> bool:
+        """Whether the fault can have been shorter than its times say, and also longer."""
+        return self.is_past and not self.is_begin_seen
+
+    @property
     def cause_text(self) -> str:
         """The cause in a few words, such as `probably frozen`."""
         cause = _CAUSE_WORDS.get(self.cause) or self.cause.replace("_", " ")

@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.health.round_trips import (
     lossy_intervals,
     slow_intervals,
 )
+from helios_desktop.core.cluster.ingest.subscriptions import status_resumed_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import MemberHealth, Writes
@@ -342,13 +343,16 @@ class _Facts:
         """For how long no write has been seen, as a sentence."""
         evidence = self.evidence
         seen_ns = idle_ns(evidence.state)
-        is_long = self.has_paused or seen_ns > evidence.capabilities.status_period_ns + evidence.paced(2 * NS)
+        is_pause_seen = self.has_paused and seen_ns == self.quiet_ns
+        is_long = is_pause_seen or seen_ns > evidence.capabilities.status_period_ns + evidence.paced(2 * NS)
         return idle_text(evidence.state) if is_long and self.history.highest else "No writes seen yet."
 
 
 def idle_ns(state: ClusterState) -> int:
-    """Return for how long the monitor has watched without seeing a write."""
-    return state.now_ns - max([state.writes.since_ns, *(rise.at_ns for rise in state.writes.rises[-1:])])
+    """Return for how long statuses have arrived without showing a write."""
+    wrote_ns = state.writes.rises[-1].at_ns if state.writes.rises else 0
+    blind_ns = (state.blind_spans[-1].until_ns or state.now_ns) if state.blind_spans else 0
+    return state.now_ns - max(state.writes.since_ns, wrote_ns, blind_ns, status_resumed_ns(state))
 
 
 def idle_text(state: ClusterState) -> str:
@@ -410,7 +414,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     """
     facts = _Facts(evidence, leadership, members)
     row = next(row for row in _VERDICTS if row.holds(facts))
-    text = (row.text or _TEXTS[row.writes]).format(quiet=facts.quiet_text, age=age_text(facts.quiet_ns))
+    text = (row.text or _TEXTS[row.writes]).format(quiet=facts.quiet_text, age=age_text(idle_ns(evidence.state)))
     troubled = (facts.slow_syncers or facts.troubled) if row.writes is Writes.SLOW else ()
     return WriteVerdict(row.name, row.writes, text, facts.blocked, troubled, facts.silent_quorum_ns)
 

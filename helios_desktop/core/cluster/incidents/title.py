@@ -33,7 +33,7 @@ def title_of(faults: Sequence[Fault]) -> Title:
         _joined([*earlier, *parts_by_cause(lasting)], is_present=True),
         _joined(parts),
         _joined(parts, is_timed=True),
-        has_duration=len(parts) > 1 or RULES[faults[0].cause].has_duration,
+        has_duration=len(parts) > 1 or (RULES[faults[0].cause].has_duration and not faults[0].is_length_unknown),
     )
 
 
@@ -173,6 +173,8 @@ def duration_of(part: Part) -> str:
     """
     ends_ns = [fault.until_ns for fault in part if fault.until_ns is not None]
     if len(ends_ns) < len(part) or max(ends_ns) - part[0].since_ns < NS:
+        return ""
+    if any(fault.is_length_unknown for fault in part):
         return ""
     is_uneven = max(max(ends_ns) - min(ends_ns), part[-1].since_ns - part[0].since_ns) > TOGETHER_NS
     if len(part) > len({fault.node for fault in part}):

@@ -511,8 +511,7 @@ def _with_start(
         restart = Restart(old.at_ns, old.at_ns - old.value, uptime_ns)
     # A response can show a restart before the next status does.
     if restart is not None and (known is None or known.at_ns <= restart.after_ns):
-        earlier = report.statuses if has_reconnected else ()
-        ran_ns = [status.after_ns for status in earlier if status.at_ns < started_ns - RESTART_TOLERANCE_NS]
+        ran_ns = [status.after_ns for status in report.statuses if status.at_ns < started_ns - RESTART_TOLERANCE_NS]
         known = Sourced(replace(restart, after_ns=max([restart.after_ns, *ran_ns])), observation)
     return replace(report, started_ns=Sourced(started_ns, observation), restart=known)
 

@@ -195,10 +195,7 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
     cluster.fail(["node1", "node3"])
     for health in cluster.run(30)[8:]:
         assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.UNKNOWN, None)
-        assert health.text == (
-            "2 of 3 nodes do not respond. "
-            "Writes are probably stopped: node2 has committed nothing since, and a quorum needs 2 nodes."
-        )
+        assert health.text == ("2 of 3 nodes do not respond. Writes are probably stopped: a quorum needs 2 nodes.")
     assert cluster.alerts() == [(39, "critical")]
     cluster.writes = 50
     assert cluster.run(10)[-1].level is Health.DEGRADED

@@ -2,7 +2,10 @@
 
 import pytest
 
+from helios_desktop.core.cluster.incidents.rows import incident_rows
 from helios_desktop.core.model.health import Health, Writes
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.timeline.faults import rows_of_incident
 from tests.core.cluster.health.test_plain_servers import Plain
 from tests.support.fold_driver import THREE
 
@@ -68,3 +71,30 @@ def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_withou
         seen += cluster.run(1)
     assert len({health.text for health in seen[15:]}) == 1
     assert (seen[-1].writes, seen[-1].leader) == (Writes.WORKING, "node1")
+
+
+def test_time_without_statuses_is_not_called_time_without_writes() -> None:
+    cluster = Plain()
+    cluster.failing, cluster.writes = set(THREE), 0
+    cluster.run(45)
+    cluster.failing = set()
+    seen = cluster.run(10)
+    assert (seen[0].writes_text, seen[-1].writes_text) == (
+        "No writes seen yet.",
+        "No writes for 10\N{NO-BREAK SPACE}s.",
+    )
+
+
+def test_restart_that_reaches_back_into_a_closed_incident_states_no_upper_bound() -> None:
+    cluster = Plain()
+    cluster.report_uptime("node1", 86_400)
+    cluster.fail(["node1"], Cause.BAD_CREDENTIALS)
+    cluster.run(5)
+    cluster.elect("node2", 2)
+    cluster.run(70)
+    cluster.reconnect(["node1"])
+    cluster.report_uptime("node1", 1)
+    cluster.run(40)
+    _election, restart = incident_rows(cluster.events)
+    assert (restart.duration, [row.duration for row in rows_of_incident(restart)]) == ("", [""])
+    assert " for " not in restart.summary

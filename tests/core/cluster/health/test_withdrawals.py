@@ -11,7 +11,7 @@ from helios_desktop.core.model.incident import WITHDRAWAL
 from helios_desktop.core.timeline.faults import rows_of_incident
 from tests.core.cluster.health.test_outages import come_back, running_for_a_day
 from tests.core.cluster.health.test_plain_servers import Plain
-from tests.support.fold_driver import THREE
+from tests.support.fold_driver import NS, THREE
 from tests.tools.lab.replay import replay_with_history
 
 OLD_UPTIME_S = 86_440
@@ -62,7 +62,7 @@ def test_guess_stays_if_anything_supports_it(support: str) -> None:
     if support != "no uptime":
         cluster.report_uptime("node3", 1 if support == "restart" else OLD_UPTIME_S + 15)
     cluster.run(60)
-    assert cluster.state.outages[0].verb == "probably stopped"
+    assert cluster.state.outages[0].shortest_ns >= 30 * NS
 
 
 @pytest.mark.parametrize("writes", [0, 50])
