@@ -16,7 +16,7 @@ import click
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.history import history_of
-from helios_desktop.cli.options import Callback
+from helios_desktop.cli.options import STANDARD_OUTPUT, Callback
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import check_new_file
 from helios_desktop.core.journal.files import RecordingError, opened
@@ -33,7 +33,7 @@ reanalyze_option: Final = click.option(
     "--reanalyze",
     "reanalyzes",
     is_flag=True,
-    help="Judge a recording again with the rules of this version. The file is not changed.",
+    help="Judge a copy of a recording by this version's rules.",
 )
 
 
@@ -76,7 +76,7 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
         options: The command's options. Its output file (`path`, `overwrites`) is checked first, since reading can take
             minutes.
     """
-    if (out := options.get("path")) is not None:
+    if (out := options.get("path", STANDARD_OUTPUT)) != STANDARD_OUTPUT:
         check_new_file(out, overwrites=options.get("overwrites", True))
         with suppress(OSError):
             if any(log.exists() and out.samefile(log) for log in logs):

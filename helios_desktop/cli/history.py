@@ -8,6 +8,7 @@ from pathlib import Path
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.time_options import TimeRange
+from helios_desktop.core.config.resolve import looks_like_address, saved_names_text
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.journal.paths import is_set_aside, journal_folder
 from helios_desktop.core.model.formatting import log_time_text
@@ -59,10 +60,21 @@ def history_for_range(name: str, bounds: TimeRange, zone: tzinfo | None) -> Path
     if has_logs and bounds.since is not None and bounds.until is None:
         return None
     path = history_of(name, zone)
+    if path is None and not (saved_id or has_logs or looks_like_address(name)):
+        with suppress(SavedClusterError):
+            raise CommandError(ExitCode.USAGE, f"No saved cluster named “{name}”. {saved_names_text(SavedClusters())}")
     if path is None and address.is_helios and not bounds.is_open:
         advice = "Check the name. The window records a cluster while it is open; to record from now on, use --for 60."
         raise CommandError(ExitCode.FAILURE, f"There is no history of {name} on this machine. {advice}")
     return path
+
+
+def has_history(name: str) -> bool:
+    """Return whether the window has recorded a saved cluster, or these addresses."""
+    from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
+
+    key = histories.parse_key(*_addresses_and_id(name))
+    return histories.find_history(histories.list_histories(journal_folder()), key) is not None
 
 
 def _addresses_and_id(name: str) -> tuple[tuple[str, ...], str]:

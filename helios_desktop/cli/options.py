@@ -15,6 +15,7 @@ Decorator = Callable[[Callback], Callback]
 
 FILE: Final = click.Path(readable=False, path_type=Path)
 """Not checked here: a file error has the exit code 1, and the command knows what to advise."""
+STANDARD_OUTPUT: Final = Path("-")
 LOG_LEVEL: Final = "helios_desktop.log_level"
 """The key of `--log-level` in the `meta` of click's context."""
 _SECTIONS: Final = {
@@ -62,7 +63,7 @@ def command(name: str, *, without: Container[str] = ()) -> Callable[[Callback], 
 
     Args:
         name: The word on the command line.
-        without: The titles of the sections of shared options that do not apply, which the help leaves out.
+        without: The titles of the sections of shared options that the help leaves out.
     """
 
     def declare(callback: Callback) -> click.Command:
@@ -78,10 +79,11 @@ def command(name: str, *, without: Container[str] = ()) -> Callable[[Callback], 
         return click.option(
             "--log-level",
             type=click.Choice(LEVELS),
+            metavar="LEVEL",
             default="info",
             expose_value=False,
             callback=lambda context, _option, level: context.meta.update({LOG_LEVEL: level}),
-            help="Level of the log file (default: info).",
+            help="Log level: debug, info (default), warning or error.",
         )(declared)
 
     return declare
@@ -131,12 +133,11 @@ def names(example: str) -> Callable[[str], frozenset[str]]:
 # Options
 
 
-def out(meaning: str) -> Decorator:
-    """Return `--out FILE`, which is passed as `path`."""
+def out(meaning: str, *, allows_dash: bool = False) -> Decorator:
+    """Return `--out FILE`, which is passed as `path`. With `allows_dash`, that can be `STANDARD_OUTPUT`."""
 
     def refuse_dash(context: click.Context, _option: click.Parameter, path: Path) -> Path:
-        # A file is written under a temporary name first, which is not possible for standard output.
-        if path == Path("-") and not context.resilient_parsing:
+        if path == STANDARD_OUTPUT and not (allows_dash or context.resilient_parsing):
             raise click.BadParameter("“-” is not a file. To write to the terminal or a pipe, use “tail”.")
         return path
 
@@ -146,7 +147,7 @@ def out(meaning: str) -> Decorator:
 json_lines: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 json_object: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
 periodic: Final = click.option(
-    "--periodic", "has_periodic", is_flag=True, help="Include periodic messages, like status and latency."
+    "--periodic", "has_periodic", is_flag=True, help="Include periodic messages, like status."
 )
 notify: Final = click.option(
     "--notify", "notifies", is_flag=True, help="Send alerts to the webhook and the command in the settings."
@@ -156,7 +157,7 @@ types: Final = click.option(
     "types",
     metavar="TYPES",
     type=names("state_change"),
-    help="Only these types of events, separated by commas, like state_change,leader_change.",
+    help="Only these types, like state_change,leader_change.",
 )
 new_recording: Final = combined(
     [

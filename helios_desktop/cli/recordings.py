@@ -6,12 +6,12 @@ from typing import TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.time_options import TimeRange
+from helios_desktop.cli.time_options import TimeRange, resolve_aloud
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
 from helios_desktop.core.system.portable import join_command
 
@@ -32,7 +32,8 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
         raise CommandError(ExitCode.FAILURE, f"{path} is empty.")
     try:
         since_ns, until_ns = (
-            None if time is None else resolve(time, first_ns, last_ns, zone) for time in (bounds.since, bounds.until)
+            None if time is None else resolve_aloud(time, first_ns, last_ns, zone)
+            for time in (bounds.since, bounds.until)
         )
     except InstantError as error:
         raise CommandError(ExitCode.USAGE, str(error)) from None

@@ -142,7 +142,7 @@ def _check_count(context: click.Context, _argument: click.Parameter, names: tupl
 _OPTIONS: Final = combined(
     [
         click.argument("names", metavar="[SOURCE]", nargs=-1, callback=_check_count, shell_complete=_complete),
-        click.option("--connect", metavar="SOURCE", help="A cluster, even if its name is that of a file or a command."),
+        click.option("--connect", metavar="SOURCE", help="A cluster that is named like a file or a command."),
         connection_options,
         click.option("--demo", "is_demo", is_flag=True, help="A simulated cluster."),
         click.option("--nodes", metavar="N", type=number(int, 1, 9), help="Number of nodes of the demo (default: 3)."),
@@ -162,7 +162,7 @@ def optional_source_argument(callback: Callback) -> Callback:
     return _with_source(callback, lambda _source: None, f"{SOURCE_HELP} {RECORDING_HELP}")
 
 
-def source_argument(callback: Callback) -> Callback:
+def source_argument(callback: Callback, explanation: str = f"{SOURCE_HELP} {RECORDING_HELP}") -> Callback:
     """Add SOURCE and its options to a command, and pass them as `source`: a live cluster or a recording."""
 
     async def with_logs(source: GivenSource, **values: Any) -> Any:
@@ -173,7 +173,7 @@ def source_argument(callback: Callback) -> Callback:
     def with_recording(source: GivenSource, **values: Any) -> Any:
         return (with_logs if source.logs else callback)(source=source, **values)
 
-    return _with_source(with_recording, _require_source, f"{SOURCE_HELP} {RECORDING_HELP}")
+    return _with_source(with_recording, _require_source, explanation)
 
 
 def cluster_argument(callback: Callback) -> Callback:

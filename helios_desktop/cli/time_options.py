@@ -3,6 +3,7 @@
 Their values are parsed in `core/recordings/time_arguments.py`, because the window accepts the same times.
 """
 
+import sys
 import time
 from contextlib import suppress
 from dataclasses import dataclass
@@ -13,11 +14,14 @@ from typing import Any, Final
 import click
 
 from helios_desktop.cli.options import Callback, Decorator, EtcdOption
+from helios_desktop.cli.output import print_message
+from helios_desktop.core.model.formatting import log_time_text, time_text
 from helios_desktop.core.model.timestamps import DAY_NS, NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
     Instant,
     InstantError,
+    TimeOfDay,
     parse_instant,
     parse_span,
     resolve,
@@ -52,11 +56,20 @@ def instant(text: str) -> Instant:
         raise click.BadParameter(str(error)) from None
 
 
+def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
+    """Like `resolve`, but print the day and the zone in which a time of day was read."""
+    at_ns = resolve(given, first_ns, last_ns, zone)
+    if isinstance(given, TimeOfDay):
+        name = "local time" if zone is None else zone
+        print_message(sys.stderr, f"reading {time_text(at_ns, zone)} as {name}: {log_time_text(at_ns, zone)}")
+    return at_ns
+
+
 def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
     """Return the time of `--since` for a live cluster, whose end is now. Raises `click.UsageError`."""
     now_ns = time.time_ns()
     try:
-        since_ns = resolve(since, now_ns - DAY_NS + 1, now_ns, zone)
+        since_ns = resolve_aloud(since, now_ns - DAY_NS + 1, now_ns, zone)
     except InstantError as error:
         raise click.UsageError(str(error)) from None
     if since_ns >= now_ns:
@@ -102,13 +115,9 @@ _since: Final = click.option(
     "--since",
     metavar="T",
     type=instant,
-    help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
-    "before the end like 30m. Of a cluster, what the window has recorded is read; of etcd over SSH or on a "
-    "member, its logs.",
+    help="Start: 10:30, 2024-01-15T10:30:00+01:00, or 30m (ago, or before a recording's end). Also reads etcd's logs.",
 )
-_until: Final = click.option(
-    "--until", metavar="T", type=instant, help="End in a recording or a history, written like --since."
-)
+_until: Final = click.option("--until", metavar="T", type=instant, help="End, written like --since.")
 
 
 def since_until(callback: Callback) -> Callback:

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from PySide6.QtCore import QObject, QSettings, QTimer, Signal
 
 from helios_desktop.core.cluster.health.nodes import with_latest_figures
-from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState, NodeState, assess
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import TimeStyle
@@ -25,6 +24,7 @@ from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
+from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.core.timeline.hindsight import Hindsight, hindsight
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.navigator import LOADING, UNREADABLE, Navigator
@@ -52,6 +52,7 @@ class ViewContext(QObject):
         navigator: Changes what is shown.
         description: Describes `incident`; None if no incident is shown. Change it with `show_description`.
         periods: The `Timeline.periods` of the shown cluster; None until they are read.
+        elections: Its `Timeline.elections`.
     """
 
     source_changed = Signal()
@@ -85,6 +86,7 @@ class ViewContext(QObject):
         self.navigator.arrived.connect(self.time_changed)
         self.description: IncidentDescription | None = None
         self.periods: Sequence[Row] | None = None
+        self.elections: Sequence[Row] = ()
         self._without_periods = LOADING
         self._past: tuple[object, Hindsight] | None = None
         self._present = _EMPTY_STATE, _EMPTY_STATE
@@ -101,7 +103,7 @@ class ViewContext(QObject):
     def _follow(self, before: Shown) -> None:
         old, new = source_of(before), self.source
         if old is not None and not is_same_cluster(old, new):
-            self.periods, self._without_periods = None, LOADING
+            self.periods, self.elections, self._without_periods = None, (), LOADING
             self.leaving_cluster.emit()
         if old is not new:
             self.source_changed.emit()

@@ -106,7 +106,7 @@ def test_report_is_judged_again_on_request(release: Path) -> None:
     with closing(sqlite3.connect(path)) as connection:
         connection.executescript("DELETE FROM event; DELETE FROM checkpoint")
     subprocess.run([sys.executable, "-m", "helios_desktop", "report", path, "--reanalyze", "--out", out], check=True)
-    assert "n1 was stopped" in out.read_text("utf-8")
+    assert "n1 was down" in out.read_text("utf-8")
 
 
 def leaves(value: object, *path: object) -> set[tuple[object, ...]]:

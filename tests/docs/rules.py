@@ -65,6 +65,8 @@ _WORDS: Final = {
     "host": "its host",
     "nodes": "the member",
     "node": "the member",
+    "is": "is",
+    "watched": "the watched part of the cluster",
     "ends": "the two members",
     "peers": "the other members",
     "at": "that time",

@@ -45,7 +45,7 @@ def test_stops_in_turn_have_their_own_times_causes_and_outages(shell: Shell, log
     assert [line.split(" ", 3)[3] for line in shell.run("incidents", *logs).stdout.splitlines()] == [
         "cp2 was stopped for 10 s (killed or crashed); there was no leader for 1.2 to 1.6 s",
         "  then cp1 was stopped for 10 s",
-        "  then there was no leader for 12.2 to 12.6 s: cp2 and cp3 were stopped for up to 24 s",
+        "  then there was no leader for 12 to 13 s: cp2 and cp3 were stopped for up to 24 s",
     ]
 
 

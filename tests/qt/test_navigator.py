@@ -57,7 +57,7 @@ async def test_selected_time_shows_the_past_while_live_goes_on(past: MainWindow,
     fake.status("node2", leader="node2", term=5, commit=900_000)
     past.pacer.refresh()
     assert past.panels.nodes.cards["node1"].card.state == "Leader"
-    assert past.panels.header.live.text().startswith("Now: node1 does not respond")
+    assert past.panels.header.live.text().startswith("Now: node1 is not responding")
 
 
 async def test_a_selected_time_is_marked_in_words_and_in_colour(past: MainWindow) -> None:

@@ -194,6 +194,7 @@ def section(page: Element, heading: str) -> Element:
 
 
 def sentences(page: Element) -> list[str]:
-    """Return the lines of *What happened* or *Also in this range*, each with its time."""
-    lines = [li for part in page.all("section", **{"aria-labelledby": "what-happened"}) for li in part.all("li")]
-    return [f"{li.one('time').text} {li.one('span', class_='sentence').text}" for li in lines]
+    """Return the rows of *What happened*: time and sentence, and then end and duration if there are any."""
+    rows = [row.all("td") for table in page.all("table", class_="happened") for row in table.all("tr")[1:]]
+    texts = ([cell.text for cell in row] for row in rows)
+    return [" · ".join(filter(None, (f"{at} {text}", *rest))) for at, _sign, text, *rest in texts]

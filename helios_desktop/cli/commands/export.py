@@ -2,8 +2,8 @@
 
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
@@ -20,7 +20,7 @@ from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
 from helios_desktop.cli.live_recording import record_live
-from helios_desktop.cli.output import print_message, run_job
+from helios_desktop.cli.output import print_message, run_job, write_all
 from helios_desktop.cli.recordings import check_new_file, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -29,7 +29,7 @@ from helios_desktop.core.export.events_file import Exported, ExportRequest, writ
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import names_text, plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.timeline.filter_text import FilterTextError, parse_filter
@@ -77,10 +77,16 @@ class ExportOptions:
     reanalyzes: bool = False
 
 
+_PRINTED_AT_ONCE: Final = 1_000_000  # characters
+_FORMAT_NAMES: Final = FORMATS | {"jsonl": Format.EVENTS}
+_SOURCE_HELP: Final = (
+    "SOURCE is a recording, etcd's logs, or the name or address of a cluster that the window has recorded. "
+    "For --user, TLS and --demo, see “helios-desktop --help”."
+)
 export_options: Final = shared.combined(
     [
-        shared.out("The new file; an existing one is replaced."),
-        time_options.for_s("With a live cluster: record for S seconds, or a time like 30m."),
+        shared.out("The file to write or replace; - for standard output.", allows_dash=True),
+        time_options.for_s("Connect, and record for S seconds, or a time like 30m."),
         time_options.utc("Times in UTC instead of local time."),
         shared.types,
         time_options.since_until,
@@ -100,13 +106,24 @@ def _read_filter(_context: click.Context, _option: click.Parameter, text: str | 
         raise click.BadParameter(str(error)) from None
 
 
-@shared.command("export")
+def _choose_format(name: str | None, path: Path) -> Format:
+    """Return the format with this name, or else that of the file's suffix. Raises `click.UsageError`."""
+    if name is not None:
+        return _FORMAT_NAMES[name]
+    chosen = format_of(path, Format.EVENTS)
+    if path.suffix and path.suffix.lower() != chosen.suffix:
+        suffixes = names_text(list(dict.fromkeys(known.suffix for known in Format)), "or")
+        raise click.UsageError(f"“{path.suffix}” is not a format of the export: use {suffixes}, or add --format.")
+    return chosen
+
+
+@shared.command("export", without=("Login", "Demo", "TLS", "etcd"))
 @click.option(
     "--format",
     "file_format",
-    type=click.Choice(list(FORMATS)),
-    help=", ".join(f"{name} ({known.suffix}: {known.description})" for name, known in FORMATS.items())
-    + f". By default the suffix of the file chooses it, otherwise it is {Format.EVENTS}.",
+    metavar="FORMAT",
+    type=click.Choice(list(_FORMAT_NAMES)),
+    help="csv, md, json, jsonl (or events), log, or frames (raw messages). Default: by the file's suffix, else jsonl.",
 )
 @click.option(
     "--kind",
@@ -115,24 +132,27 @@ def _read_filter(_context: click.Context, _option: click.Parameter, text: str | 
     metavar="KIND",
     type=click.Choice([*(kind.value for kind in RowKind), "all"]),
     callback=_read_kinds,
-    help=f"Only rows of this kind; can be repeated: {', '.join(RowKind)} or all. "
-    "Default: all but periodic and steps (minor events); for frames, all.",
+    help=f"Can be repeated: {', '.join(RowKind)} or all. Default: all but periodic and steps.",
 )
 @click.option(
     "--text", "typed", metavar="TEXT", callback=_read_filter, help="Only rows that the timeline's filter finds with it."
 )
 @shared.periodic
 @export_options
-@source_argument
+@partial(source_argument, explanation=_SOURCE_HELP)
 async def command(*, source: GivenSource, file_format: str | None, bounds: TimeRange, **values: Any) -> int:
     """Export the timeline of a recording or a cluster to a file.
 
-    Of a cluster, it exports what the window has recorded; with --for, what happens from now on.
-    """
+    \b
+    Examples:
+      helios-desktop export prod --since 12h --out night.csv
+      helios-desktop export run.helios --kind outages --format md --out -
+      helios-desktop export node1:8080 --user admin --for 10m --out live.json
+    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
+    chosen = _choose_format(file_format, values["path"])
     values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
-    chosen = FORMATS[file_format] if file_format else format_of(options.path, Format.EVENTS)
     async with open_source(source, options) as opened:
         return await export(opened, options, chosen, now_ns=make_clock(), err=sys.stderr)
 
@@ -148,7 +168,8 @@ async def open_source(source: GivenSource, options: ExportOptions) -> AsyncItera
         async with open_cluster(source, since=options.bounds.since, zone=options.zone) as cluster:
             yield cluster
         return
-    if options.reanalyzes:  # that can take minutes, and afterwards only the copy is known
+    # Analyzing can take minutes, and afterwards only the copy is known.
+    if options.reanalyzes and options.path != shared.STANDARD_OUTPUT:
         check_new_file(options.path, overwrites=True)
         if options.path.resolve() == source.recording.resolve():
             raise CommandError(ExitCode.FAILURE, f"{source.recording} is the recording. Choose another name for --out.")
@@ -166,21 +187,42 @@ async def export(
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
-    def write(part: RecordedPart, progress: Progress) -> Exported:
+    def write(part: RecordedPart, target: Path, progress: Progress) -> Exported:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = replace(typed, since_ns=times.since_ns or typed.since_ns, until_ns=times.until_ns or typed.until_ns)
         request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=part.is_complete)
-        return write_export(options.path, EventSource(part.path), request, progress=progress)
+        return write_export(target, EventSource(part.path), request, progress=progress)
 
-    async with recorded_part(source, options, err) as part:
-        exported = await run_job(partial(write, part), "writing", err=err)
+    with output_file(options.path) as target:
+        async with recorded_part(source, options, err) as part:
+            exported = await run_job(partial(write, part, target), "writing", err=err)
     if exported.warning:
         print_message(err, exported.warning)
     if is_default and not options.has_periodic:
         print_message(err, f"{PERIODIC_LEFT_OUT} To include them, add --periodic.")
     noun = "row" if file_format.has_rows else "record"
-    print_message(err, f"{plural(exported.count, noun)} in {options.path}")
+    if target == options.path:
+        print_message(err, f"{plural(exported.count, noun)} in {options.path}")
     return part.code
+
+
+@contextmanager
+def output_file(path: Path) -> Iterator[Path]:
+    """Yield the file to write for `--out`. For standard output it is temporary, and is printed once it is whole.
+
+    Raises:
+        CommandError: The file or the output cannot be written.
+    """
+    if path != shared.STANDARD_OUTPUT:
+        check_new_file(path, overwrites=True)
+        yield path
+        return
+    with tempfile.TemporaryDirectory(prefix="helios-") as folder:
+        yield (target := Path(folder, "output"))
+        # Only a spreadsheet needs the byte order mark, and it would confuse other programs.
+        with target.open(encoding="utf-8-sig") as file:
+            while lines := file.readlines(_PRINTED_AT_ONCE):
+                write_all(sys.stdout, (line.removesuffix("\n") for line in lines))
 
 
 @asynccontextmanager
@@ -188,10 +230,9 @@ async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err:
     """Yield what is to be written. A live cluster is recorded first, and its summary is printed afterwards.
 
     While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
-    Raises `CommandError`, before anything is recorded if the file cannot be written.
+    Raises `CommandError`.
     """
     warn_of_unknown_types(options.types, err, is_live=isinstance(source, LiveCluster))
-    check_new_file(options.path, overwrites=True)
     if isinstance(source, Path):
         yield RecordedPart(source, options.bounds)
         return

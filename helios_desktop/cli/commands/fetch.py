@@ -30,7 +30,7 @@ from helios_desktop.core.model.timestamps import DAY_NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import concatenate
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySource
@@ -141,7 +141,7 @@ def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
 
     def find(instant: Instant, before_ns: int) -> int:
         last_ns = now_ns if isinstance(instant, BeforeEnd) else before_ns
-        return resolve(instant, last_ns - DAY_NS + 1, last_ns, options.zone)
+        return time_options.resolve_aloud(instant, last_ns - DAY_NS + 1, last_ns, options.zone)
 
     since, until = options.bounds.since, options.bounds.until
     until_ns = now_ns if until is None else find(until, now_ns)

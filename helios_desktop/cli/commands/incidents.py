@@ -14,6 +14,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
+from helios_desktop.cli.history import has_history
 from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
@@ -75,6 +76,8 @@ async def command(
     if source.recording is not None:
         async with judged_recording(source.recording, reanalyzes=reanalyzes) as path:
             return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
+    if bounds.is_open and for_s is None and source.cluster.name and has_history(source.cluster.name):
+        print_message(err, "this waits for new incidents; to print the history instead, add --since 12h")
     async with open_cluster(source, since=bounds.since) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
 

@@ -6,7 +6,14 @@ from pathlib import Path
 from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.commands.export import ExportOptions, RecordedPart, export_options, open_source, recorded_part
+from helios_desktop.cli.commands.export import (
+    ExportOptions,
+    RecordedPart,
+    export_options,
+    open_source,
+    output_file,
+    recorded_part,
+)
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import resolve_range
@@ -31,12 +38,14 @@ async def command(*, source: GivenSource, bounds: TimeRange, **values: Any) -> i
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
     """Save the incident report of `source`, and return the exit code. Raises `CommandError`."""
 
-    def write(part: RecordedPart, progress: Progress) -> None:
+    def write(part: RecordedPart, target: Path, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
-        write_report(options.path, part.path, chosen, zone=options.zone, progress=progress)
+        write_report(target, part.path, chosen, zone=options.zone, progress=progress)
 
-    async with recorded_part(source, options, err) as part:
-        await run_job(partial(write, part), "writing", err=err)
-    print_message(err, f"saved the report to {options.path}")
+    with output_file(options.path) as target:
+        async with recorded_part(source, options, err) as part:
+            await run_job(partial(write, part, target), "writing", err=err)
+    if target == options.path:
+        print_message(err, f"saved the report to {options.path}")
     return part.code

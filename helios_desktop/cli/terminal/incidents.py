@@ -11,13 +11,13 @@ from textual.content import Content
 from helios_desktop.cli.terminal.cells import BOLD, CRITICAL, FAINT, MUTED, WARNING, left, line, spread, wrapped
 from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
-from helios_desktop.core.cluster.incidents.description import EvidenceLine, describe_incident
 from helios_desktop.core.cluster.incidents.rows import final_rows, incident_row
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
 from helios_desktop.core.model.formatting import date_text, minute_text, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.timeline.description import EvidenceLine, describe_incident
 from helios_desktop.core.timeline.row import Row
 
 _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
@@ -74,21 +74,22 @@ def why_rows(view: ViewState, incident: Incident | None, width: int) -> list[Con
             *_section("Evidence", (statement(text, indent="- ") for text in reasons)),
             *_section("What to do", advice(cluster_steps(view.state, lambda at_ns: time_text(at_ns, None)))),
         ]
+    elections = [row for row in view.rows if row.is_election]
     if view.first_ns is None:
-        description = describe_incident(incident, view.state, None)
+        description = describe_incident(incident, view.state, None, None, elections)
     else:
         final = ((row.incident, row.last_ns) for row in final_rows(view.state) if row.incident.key == incident.key)
         ended, last_ns = next(final, (incident, None))
-        description = describe_incident(ended, replace(view.state, open_incidents=()), None, last_ns)
+        description = describe_incident(ended, replace(view.state, open_incidents=()), None, last_ns, elections)
     marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in description.marks)
     return [
         *wrapped(line((view.names.shorten(description.title), BOLD), (f" {description.duration}", MUTED)), width),
         *wrapped(line((description.period, MUTED)), width),
-        *([line(), *statement(description.why)] if description.why else []),
         *_section("Impact on writes", [statement(*description.impact)] if description.impact.what else []),
-        *_section("Timeline", marks),
-        *_section("Evidence", map(evidence, description.evidence)),
         *_section("What to do", advice(description.steps)),
+        *_section("What happened", marks),
+        *_section("Evidence", map(evidence, description.evidence)),
+        *([line(), *statement(description.why)] if description.why else []),
     ]
 
 

@@ -44,7 +44,7 @@ _HELP: Final = (
     ("↑ ↓", "Select an incident, or scroll. Page Up, Page Down, Home and End work too."),
     ("Enter", "Why? Show the cause of the incident, its impact on writes, and what to do."),
     ("e", "Show the timeline of events, without periodic messages like status and latency."),
-    ("g", "Show the next graph of the members."),
+    ("g", "Show the next graph."),
     ("r", "Change the time range of the graphs."),
     ("p", "Pause the view, or go live again. Monitoring continues."),
     ("Esc", "Go back."),
@@ -125,12 +125,12 @@ def page(present: ViewState, choices: Choices, notices: Sequence[str], width: in
     for notice in (*notices[:_MAX_NOTICES], *filter(None, [view.health.blind_spot])):
         # The sentence about an outage at the start begins like the headline's detail.
         text = view.names.shorten(notice.removeprefix(f"{view.health.detail} "))
-        top += _at_most(2, line((text, WARNING)), width - 4, " ! ")
+        top += [left(row, width) for row in _at_most(2, line((text, WARNING)), width - 4, " ! ")]
     if view.members:
         room = height - len(top) - _MIN_GRAPH_HEIGHT - _MIN_LIST_HEIGHT - 4
         members = member_rows(view, inner, max(3, room))
         top += box(
-            "Members" if view.first_ns is None else "Members at the end",
+            f"{view.state.noun.capitalize()}s{'' if view.first_ns is None else ' at the end'}",
             view.names.label,
             members,
             width,

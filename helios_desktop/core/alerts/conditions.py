@@ -23,7 +23,6 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import CALM_NS, WITHDRAWAL, Certainty, Incident
 from helios_desktop.core.model.observation import RECEIVING
-from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 
@@ -134,15 +133,14 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
             text += " The cluster was idle, so it may be only the gateways that have failed."
         severity, due, named = find_urgency(incident, fresh_since_ns(state))
         if any(trouble.name == PAST_OUTAGE for trouble in due) and not incident.worst_outage and incident.outage:
-            text += f" {as_sentence(incident.outage.phrase)}" if incident.outage.ended_ns else ""
+            text += f" {incident.outage.sentence}" if incident.outage.ended_ns else ""
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)
 
 
 def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
     for event in events:
         if isinstance(incident := event.body, Incident) and incident.until_ns is not None:
-            is_withdrawn = incident.withdrawn_outages and not incident.worst_outage
-            text = f"{incident.sentence} {WITHDRAWAL}" if is_withdrawn else incident.sentence
+            text = f"{incident.sentence} {WITHDRAWAL}" if incident.withdrawn_outages else incident.sentence
             yield ("incident", incident.subject), EndedCondition(text, incident.until_ns)
 
 

@@ -68,6 +68,8 @@ _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUS
 
 FoldResult = tuple[ClusterState, tuple[Event, ...]]
 
+_MAX_ERROR_LENGTH: Final = 1_000
+
 
 class _Update(NamedTuple):
     """What an observation has done to its observer. `state` still has `before`."""
@@ -164,7 +166,9 @@ def _count(
         after = _enter_phase(after, change, observation)
     update = _Update(state, before, after, reading, change, observation)
     if update.message is not None and type(body := update.message.body) is ServerError and not body.node_stopped:
-        error = Sourced(one_line(body.summary("error")), replace(observation, text=""))
+        # The state keeps the message as evidence, and goes into every checkpoint.
+        kept = observation if len(observation.text) <= _MAX_ERROR_LENGTH else replace(observation, text="")
+        error = Sourced(one_line(body.summary("error")), kept)
         return update._replace(after=replace(after, error=error))
     return update
 

@@ -1,6 +1,6 @@
 """Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import product
 from typing import Final, NamedTuple
 
@@ -68,8 +68,18 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         texts = [first.text] if is_redundant else [first.text, facts.writes.text]
         return Summary(first.level, first.headline, " ".join([*causes, *texts]))
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
-    doubt = [f"{first.detail}."] if first.cause == "silent" else []
-    return Summary(first.level, first.headline, " ".join([*doubt, *causes, writes]))
+    news = _news_of_silence(facts, first) if first.cause == "silent" else ()
+    return Summary(first.level, first.headline, " ".join([*news, *causes, writes]))
+
+
+def _news_of_silence(facts: Facts, silent: Finding) -> Iterator[str]:
+    """Yield that the gateways of nodes that are not responding answer, and who leads in their place."""
+    if all((silence := facts.members[node].silence) and silence.error for node in silent.nodes):
+        yield "Their gateways answer." if silent.nodes[1:] else "Its gateway answers."
+    leader = facts.leadership.leader
+    former = next((span for span in reversed(facts.state.leaderships) if span.leader != leader), None)
+    if leader and former and former.leader in silent.nodes and (former.until_ns or 0) >= (silent.since_ns or 0):
+        yield f"{leader} took over."
 
 
 def _adds_to(finding: Finding, first: Finding) -> bool:
@@ -115,6 +125,7 @@ def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | 
 def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
     """Return whether the headline names every fault of an incident."""
     named = {(first.cause, node) for first in health.findings[:1] for node in ("", *first.nodes)}
+    named |= {("silent", node) for cause, node in named if cause == "silent_quorum"}
     return health.level is not Health.HEALTHY and all((fault.cause, fault.node) in named for fault in incident.faults)
 
 
@@ -127,8 +138,20 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
     if health.is_partial:
         return None  # the member may have had its role for much longer than the monitor has watched
     named = {finding.cause for finding in health.findings[:1] if finding.level is not Health.HEALTHY}
-    lasting = (fault for incident in state.open_incidents for fault in incident.faults if fault.until_ns is None)
+    lasting = [fault for incident in state.open_incidents for fault in incident.faults if fault.until_ns is None]
+    if named & {"silent", "silent_quorum"}:
+        # Both headlines are about the same nodes, so the timer goes on when one follows the other.
+        return max((fault.since_ns for fault in lasting if fault.cause == "silent"), default=health.since_ns)
     return min((fault.since_ns for fault in lasting if fault.cause in named), default=health.since_ns)
+
+
+def unresolved_alarm(state: ClusterState) -> Incident | None:
+    """Return the incident that was critical when the last member stopped reporting, until one reports again."""
+    for incident in state.open_incidents:
+        lasting = (span for span in incident.spans if span.is_lasting)
+        if any(span.severity is Severity.CRITICAL or span.cause == "silent_quorum" for span in lasting):
+            return None if state.is_disconnected or Evidence(state).valid else incident
+    return None
 
 
 def _writes_text(facts: Facts, tolerance: int | None) -> str:

@@ -590,6 +590,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         last_sleep: The last period without ticks, if any. See `lateness.py`.
         last_seen: The facts of the run before this one that were not compared with a report yet.
         outdated: What the next update of the view must compute.
+        withdrawn_outages: The last guesses that were taken out of `outages`. See `withdrawals.py`.
     """
 
     now_ns: EpochNs = 0
@@ -619,11 +620,17 @@ class ClusterState(Struct, frozen=True, gc=False):
     last_sleep: BlindSpan | None = None
     last_seen: LastSeen | None = None
     outdated: Outdated = Outdated.VERDICT
+    withdrawn_outages: tuple[Outage, ...] = ()
 
     @property
     def server(self) -> str:
         """The word for a server of this cluster in texts for the user: "member" or "server"."""
         return next((observer.server for observer in self.observers.values()), "server")
+
+    @property
+    def noun(self) -> str:
+        """What this kind of cluster consists of, in texts for the user: Helios has a "node", and etcd a "member"."""
+        return "member" if self.server == "member" else "node"
 
     @property
     def names_by_id(self) -> dict[str, str]:

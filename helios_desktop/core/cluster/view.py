@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.health.outages import update_outages
 from helios_desktop.core.cluster.health.proved import assess_from_logs, proved_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
+from helios_desktop.core.cluster.health.withdrawals import restore_guesses, withdraw_guesses
 from helios_desktop.core.cluster.health.write_history import track_majority, track_progress, track_verdict
 from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.incidents.grouping import refresh_outages, update_incidents
@@ -32,6 +33,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import (
     MAX_SPANS,
+    STALE_AFTER_NS,
     BlindSpan,
     ClusterState,
     LeadershipSpan,
@@ -169,7 +171,7 @@ def _with_restart(state: ClusterState, change: MemberChange) -> ClusterState:
         (member_change.kind, member_change.node) == (change.kind, change.node) and member_change.at_ns > change.after_ns
         for member_change in state.changes
     )
-    return state if is_known else with_change(state, change)
+    return state if is_known else restore_guesses(with_change(state, change))
 
 
 def reset_cluster(state: ClusterState) -> ClusterState:
@@ -251,6 +253,7 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
         writes=track_verdict(track_majority(state.writes, evidence, leadership.leader), verdict, state.now_ns),
         nodes=collect_nodes(evidence, leadership.leader, members),
     )
+    state = withdraw_guesses(state, evidence, leadership, verdict)
     facts = Facts(state, evidence, leadership, members, verdict)
     findings = _apply_rules(facts)
     health = _health(facts, _merged(findings))
@@ -400,7 +403,13 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
         adviser_of(evidence.state.observers.values()).blind_spot(evidence),
         is_partial,
+        _was_healthy(state) if level is Health.UNKNOWN else None,
     )
+
+
+def _was_healthy(state: ClusterState) -> tuple[int, int] | None:
+    health = state.health
+    return (health.since_ns or state.now_ns, state.now_ns) if health.level is Health.HEALTHY else health.was_healthy_ns
 
 
 def _do_links_fail(facts: Facts, findings: Sequence[Finding]) -> bool:
@@ -424,6 +433,9 @@ def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Findi
     """Return since when the cluster has had this level. An outage, however short, ends the time that was healthy."""
     since_ns = state.health.since_ns if (level, is_partial) == (state.health.level, state.health.is_partial) else None
     if level is Health.HEALTHY:
+        # A report that was a little late has no row, so nothing would explain why the time began again.
+        if (before_ns := state.health.was_healthy_ns) and state.now_ns - before_ns[1] < STALE_AFTER_NS:
+            since_ns = None if any(span.last_ns >= before_ns[1] for span in state.recent_findings) else before_ns[0]
         return max(since_ns or state.now_ns, (state.outages[-1].ended_ns or 0) if state.outages else 0)
     if since_ns is None and level is not Health.UNKNOWN:
         since_ns = findings[0].since_ns
@@ -448,12 +460,22 @@ def _leader_events(
     new = after.leaderships[-1]
     if old is None or old.leader != new.leader or (old.term or new.term) != new.term:
         body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
-        event = inferred("leader_change", new.leader, body, observation, previous)
-        yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
+        if old is not None and _is_hearsay(after, old, new):
+            yield inferred("leader_change", new.leader, body, observation, None)
+        else:
+            event = inferred("leader_change", new.leader, body, observation, previous)
+            yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
+
+
+def _is_hearsay(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+    """Return whether only members that may have been cut off name the leader. It can have been elected long before."""
+    is_claimed = any(own.node == new.leader and own.report.has_role(Role.LEADER) for own in state.observers.values())
+    since_old = (outage for outage in state.outages[-1:] if outage.lasted_until_ns > (old.elected_ns or 0))
+    return not is_claimed and any(not outage.is_proved for outage in since_old)
 
 
 def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observation) -> Event:
-    reason, observer = "no observed member has a leader", None
+    reason, observer = f"no watched {state.noun} has a leader", None
     if old.leader not in state.health.members:
         reason = "it was removed"
     elif state.has_hindsight:

@@ -14,7 +14,7 @@ from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
-from helios_desktop.core.sources.net.endpoint import Ask, Endpoint
+from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.pace import Throttle
 from helios_desktop.core.sources.registry import accepts_tokens
@@ -191,3 +191,10 @@ class DemoAccess(Protocol):
 
     async def fault(self, fault: Mapping[str, object]) -> None:
         """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. Raises `DemoError`."""
+
+
+async def ask_for_password(saved_cluster: SavedCluster, ask: Ask) -> Credentials | None:
+    """Ask for the password of a saved cluster's user, and return the login; None if the user declines."""
+    name = saved_cluster.name or ", ".join(saved_cluster.addresses)
+    password = await ask(Question(name, f"Password for {saved_cluster.username}:", is_secret=True))
+    return None if password is None else Credentials(saved_cluster.username, password)

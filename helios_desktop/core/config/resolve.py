@@ -207,21 +207,26 @@ def _saved_cluster(name: str, saved_clusters: SavedClusters) -> SavedCluster | N
     try:
         return saved_clusters.get(name)
     except SavedClusterError as error:
-        if _looks_like_address(name):
+        if looks_like_address(name):
             return None  # a mistake in that file does not matter for an address
         raise ResolveError(str(error)) from None
 
 
-def _looks_like_address(name: str) -> bool:
+def looks_like_address(name: str) -> bool:
+    """Return whether a name can be meant as an address, and not only as that of a saved cluster."""
     return any(mark in name for mark in ("://", ":", ".", "@", "?", ",")) or name == "localhost"
 
 
+def saved_names_text(saved_clusters: SavedClusters) -> str:
+    """Return a sentence that lists the saved clusters, for a name that was mistyped. Raises `SavedClusterError`."""
+    names = ", ".join(saved_cluster.name for saved_cluster in saved_clusters.list())
+    return f"Saved clusters: {names}." if names else "There are no saved clusters."
+
+
 def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: SavedClusters) -> tuple[Address, ...]:
-    if saved_cluster is None and not _looks_like_address(name):
-        names = ", ".join(saved_cluster.name for saved_cluster in saved_clusters.list())
-        existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
+    if saved_cluster is None and not looks_like_address(name):
         hint = f"For a host, add a scheme: http://{name}:8080 or ssh://{name}."
-        raise InvalidSourceError(f"No saved cluster named “{name}”. {existing} {hint}")
+        raise InvalidSourceError(f"No saved cluster named “{name}”. {saved_names_text(saved_clusters)} {hint}")
     try:
         return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))
     except AddressError as error:

@@ -51,7 +51,7 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
             "How times are shown everywhere. The tooltip always has the exact time.",
             choices={"utc": "UTC", "local": "Local time", "relative": "Relative"},
         ),
-    ] = "utc"
+    ] = "local"
     reopen: Annotated[
         bool,
         setting_info(

@@ -48,6 +48,7 @@ CSV_COLUMNS: Final = (
     "extra",
     "duration_s",
     "time_zone",
+    "end",
 )
 
 
@@ -84,7 +85,8 @@ def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
     details = _as_json(is_derived(row, event)), _as_json(data), _as_json(extra) if extra else ""
     duration_s = "" if row.duration_ns is None else round(row.duration_ns / NS, 3)
     offset = str(timezone(at.utcoffset() or timedelta()))
-    return table_line((spreadsheet_time(at), row.severity.name.lower(), *texts, *details, duration_s, offset))
+    end = row.end_text(lambda end_ns: spreadsheet_time(moment(end_ns, zone)))
+    return table_line((spreadsheet_time(at), row.severity.name.lower(), *texts, *details, duration_s, offset, end))
 
 
 def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:

@@ -35,10 +35,15 @@ def row_record(row: Row, event: Event | None) -> dict[str, object]:
     `event` is the event behind the timeline row; None if the row has none, as for a note.
 
     `received_at` is when it happened or began. These keys are optional: `nodes`, if it is about several; `duration`,
-    as the window shows it; `duration_s`, how long it lasted at least; and `ongoing`, which is true if it was not over.
+    as the window shows it; `duration_s`, how long it lasted at least; `end`, a time or "unknown"; and `ongoing`, which
+    is true if it was not over.
     """
     record = _record(row, event) | {"kind": row.kind.value}
-    optional = {"nodes": len(row.nodes) > 1 and row.nodes, "duration": plain_numbers(row.duration)}
+    optional = {
+        "nodes": len(row.nodes) > 1 and row.nodes,
+        "duration": plain_numbers(row.duration),
+        "end": row.end_text(format_timestamp),
+    }
     record |= {key: value for key, value in (optional | {"ongoing": row.is_lasting}).items() if value}
     return record if row.duration_ns is None else record | {"duration_s": row.duration_ns / NS}
 

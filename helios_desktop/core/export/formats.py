@@ -1,9 +1,10 @@
 """The formats of an export, and how each writes a row. The dialog and the command offer those in `Format`."""
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from datetime import tzinfo
 from enum import StrEnum
+from itertools import chain
 from pathlib import PurePath
 from typing import Any, Final, Self
 
@@ -63,8 +64,8 @@ def frame_line(observation: Observation) -> str:
 def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
     """Return the line that the documented Go client logs: the time in seconds, and the message with sorted keys.
 
-    `summary` and `duration` are added, and `node`, because most messages do not name theirs. A row that is not a
-    received message has the same format, with `reported_by`, and with `derived` if inferred.
+    `summary`, `duration` and `end` are added, and `node`, because most messages do not name theirs. A row that is not
+    a received message has the same format, with `reported_by`, and with `derived` if inferred.
 
     Args:
         row: The timeline row.
@@ -75,7 +76,7 @@ def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
     message = _received_message(event) or {
         key: record[key] for key in ("type", "timestamp", "reported_by", "data", "derived") if record.get(key)
     }
-    added = {key: record[key] for key in ("summary", "node", "nodes", "duration") if record.get(key)}
+    added = {key: record[key] for key in ("summary", "node", "nodes", "duration", "end") if record.get(key)}
     escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | added).decode())
     return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
 
@@ -144,6 +145,7 @@ class Format(StrEnum):
         markdown_header,
     )
     EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
+    JSON = "json", "JSON", ".json", "the objects of JSON Lines as one array", _json_lines
     LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line)
     FRAMES = (
         "frames",
@@ -155,8 +157,19 @@ class Format(StrEnum):
 
     @property
     def is_json(self) -> bool:
-        """Whether the file is JSON Lines. Its times are then always in UTC, and its first line has the metadata."""
-        return self.suffix == ".jsonl"
+        """Whether the file has JSON objects. Its times are then always in UTC, and the first has the metadata."""
+        return self.suffix in (".json", ".jsonl")
+
+    def document(self, header: str, lines: Iterable[str]) -> Iterator[str]:
+        """Yield the parts of the whole text, given the header, which can be "", and the result of `lines`."""
+        parts = filter(None, chain([header], lines))
+        if self is not Format.JSON:
+            yield from parts
+            return
+        yield "["
+        for number, line in enumerate(parts):
+            yield (",\n" if number else "\n") + line.removesuffix("\n")
+        yield "\n]\n"
 
     @property
     def has_rows(self) -> bool:

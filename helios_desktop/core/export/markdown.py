@@ -19,7 +19,7 @@ from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, Row, RowKind
 
-TABLE_HEAD: Final = "| Time | Severity | Node | Event | Duration |\n|---|---|---|---|---|\n"
+TABLE_HEAD: Final = "| Time | Severity | Node | Event | End | Duration |\n|---|---|---|---|---|---|\n"
 _MAX_GAPS: Final = 20
 _MAX_CELL: Final = 1_000
 _GROUPED_AT_ONCE: Final = 50_000
@@ -58,13 +58,14 @@ def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
     """
     rows = (replace(row, nodes=subjects_of(row, event)) for row, event in reader.rows())
     while some := list(islice(rows, _GROUPED_AT_ONCE)):
-        yield from (markdown_line(group.row, zone) for group in reversed(group_repeats(some, zone)))
+        yield from (markdown_line(group.table_row, zone) for group in reversed(group_repeats(some, zone)))
 
 
 def markdown_line(row: Row, zone: tzinfo | None) -> str:
     """Return a row as a line of the Markdown table, with its markup escaped. A `zone` of None is local time."""
     text = f"Note: {row.text}" if row.note and row.note.text else row.text
-    cells = date_time_text(row.at_ns, zone), row.severity.name.lower(), ", ".join(row.nodes), text, row.duration
+    end = row.end_text(lambda end_ns: date_time_text(end_ns, zone))
+    cells = date_time_text(row.at_ns, zone), row.severity.name.lower(), ", ".join(row.nodes), text, end, row.duration
     return f"| {' | '.join(map(_escaped, cells))} |\n"
 
 

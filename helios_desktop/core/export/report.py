@@ -5,14 +5,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import cache, partial
 from importlib.resources import files
-from itertools import chain, islice
+from itertools import islice
 from pathlib import Path
 from typing import Final, NamedTuple
 
 from jinja2 import DictLoader, Environment, StrictUndefined, Template
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.event_json import is_derived
@@ -21,7 +20,7 @@ from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
 from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, Range, chart
-from helios_desktop.core.export.report_reading import MAX_INCIDENT_EVENTS, RecordedRange, read_range
+from helios_desktop.core.export.report_reading import RecordedRange, read_range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event import Event
@@ -35,9 +34,8 @@ from helios_desktop.core.model.formatting import (
     latency_text,
     signed_text,
 )
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, as_quoted
-from helios_desktop.core.model.sentences import as_sentence, plural
+from helios_desktop.core.model.sentences import capitalized, plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
 from helios_desktop.core.sources.registry import SOURCES
@@ -45,14 +43,16 @@ from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source,
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.system.version import program_version
+from helios_desktop.core.timeline.description import describe_incident
+from helios_desktop.core.timeline.grouping import group_repeats, most_important
 from helios_desktop.core.timeline.hindsight import doubts
-from helios_desktop.core.timeline.row import Query, Row, RowKind
+from helios_desktop.core.timeline.row import DEFAULT_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
 """How many characters of a raw message are shown."""
-MAX_LINES: Final = 12
+MAX_LINES: Final = 100
 MAX_DESCRIPTIONS: Final = 5
 """The most important incidents are described in full."""
 MAX_ROWS: Final = 100
@@ -60,7 +60,8 @@ _NAME_LENGTH: Final = 18
 """How many characters of a name fit beside a lane or a line."""
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
-_MAIN_KINDS: Final = (RowKind.OUTAGES, RowKind.FAULTS, RowKind.ELECTIONS, RowKind.MEMBERSHIP, RowKind.OTHER)
+_MAX_GROUPED: Final = 10_000
+"""More rows of one kind would take too long to read, and are only counted."""
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
@@ -69,7 +70,7 @@ _SIGNS: Final = {
     "back": "M8 4A4 4 0 1 1 7.9 4Z",
     "leader": "M8 1L10.1 5.7L15 6.2L11.3 9.6L12.4 14.6L8 12L3.6 14.6L4.7 9.6L1 6.2L5.9 5.7Z",
 }
-"""The SVG paths of the signs in *What happened*. If there are too many lines, those with the first signs stay."""
+"""The SVG paths of the signs in *What happened*."""
 
 
 class Table(NamedTuple):
@@ -154,8 +155,7 @@ def _template_values(
     checked = what_was_checked(summary, measured)
     timeline, within = read_timeline(reader), EventFilter(since_ns=span[0], until_ns=span[1])
     listed, note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
-    lines = _main_rows(timeline, within, main)
-    shown = sorted(lines, key=lambda row: list(_SIGNS).index(_sign(row)))[:MAX_LINES]
+    lines, more_lines = _story(timeline, within, clock)
     unjudged = ["The recording was not analyzed"] if reader.lacks_events() else []
     title, reason = report_summary.headline(summary, unjudged or doubts(timeline.periods(), within))
     notes = [note for note in reader.notes() if within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
@@ -167,17 +167,18 @@ def _template_values(
         "tint": summary.end.health.level.value if summary.is_open and (main is None or main.until_ns is None) else "",
         "title": title,
         "reason": reason,
+        "noun": summary.end.noun,
         "server": summary.end.server,
         "is_about_one": main is not None,
-        "outage": as_sentence(main.worst_outage) if main and main.worst_outage else "",
+        "outage": capitalized(main.worst_outage, *main.names) if main else "",
         "descriptions": [
             (description, chart(summary, own, clock, description, timeline.periods()))
             for description, own in zip(descriptions, curves, strict=True)
         ],
         "overview": next((chart(summary, own, clock, None, timeline.periods()) for own in overview), None),
         "names": short_names(node for session in sessions for node in session.end.members),
-        "lines": [(row, _sign(row)) for row in sorted(shown, key=lambda row: row.position)],
-        "more_lines": len(lines) - len(shown),
+        "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
+        "more_lines": more_lines,
         "source": SOURCES[summary.end.source].wording.origin or _source_text(sessions, missing, summary.end.server),
         "checked": checked,
         "remarks": manifest.remarks[:MAX_ROWS],
@@ -229,24 +230,22 @@ def _read_rows(timeline: Timeline, chosen: EventFilter, job: Job) -> tuple[list[
     return listed, note
 
 
-def _main_rows(timeline: Timeline, within: EventFilter, described: Incident | None) -> list[Row]:
-    """Return the rows of *What happened*, without those that the description of the one described incident has."""
-
-    def is_listed(row: Row) -> bool:
-        if row.incident is not None:
-            return described is None or row.incident.key != described.key
-        if row.kind is RowKind.ELECTIONS and described is not None:
-            return not described.since_ns <= row.at_ns <= (described.until_ns or row.at_ns)
-        return row.kind is not RowKind.OTHER or row.duration_ns is not None
-
-    found = (timeline.oldest(Query(frozenset({kind}), within), MAX_INCIDENT_EVENTS) for kind in _MAIN_KINDS)
-    return list(filter(is_listed, chain.from_iterable(found)))
+def _story(timeline: Timeline, within: EventFilter, clock: TimeFormatter) -> tuple[list[Row], int]:
+    """Return the timeline's grouped rows for *What happened*, oldest first, and how many are left out."""
+    counts = timeline.counts(within, DEFAULT_KINDS - {RowKind.NOTES})  # notes have their own section
+    floods = {kind for kind in counts.keys() - {RowKind.OUTAGES, RowKind.FAULTS} if counts[kind] > _MAX_GROUPED}
+    queries = (Query(frozenset({kind}), within, is_bundled=True) for kind in counts.keys() - floods)
+    rows = [row for query in queries for row in timeline.oldest(query, counts.total())]
+    wins = [row for row in timeline.elections() if row.overlaps(within)] if RowKind.ELECTIONS in floods else []
+    groups = group_repeats([*rows, *wins], clock.zone)
+    shown = [group.table_row for group in most_important(groups, MAX_LINES)]
+    return shown, len(groups) - len(shown) + sum(counts[kind] for kind in floods) - len(wins)
 
 
 def _sign(row: Row) -> str:
     if row.incident is not None:
         return {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}.get(row.severity, "back")
-    return {RowKind.ELECTIONS: "leader", RowKind.OTHER: "gap"}.get(row.kind, "back")
+    return "leader" if row.is_election else "gap" if row.duration_ns else "back"
 
 
 def _with_quotes(event: Event) -> Event:

@@ -108,7 +108,12 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     if logged_ns := sum(_overlap_ns(part, 0, part.end.logged_until_ns or 1) for part in summary.sessions):
         logged = f"For {age_text(logged_ns)} there are only logs, which show neither writes nor measurements."
         writes = f"{logged} After that: {writes[0].lower()}{writes[1:]}"
-    findings = [("Period", _period_text(summary, length)), ("Members", members), ("Leader", leader), ("Writes", writes)]
+    findings = [
+        ("Period", _period_text(summary, length)),
+        (f"{summary.end.noun.capitalize()}s", members),
+        ("Leader", leader),
+        ("Writes", writes),
+    ]
     if limits := _limits_text(list(measured.values())):
         findings.append(("Measurements", limits))
     if seen:
@@ -182,7 +187,7 @@ def _members_text(summary: RangeSummary) -> str:
     if never:
         sentences.append(f"It is unknown whether {members_text(never)} took part.")
     if indirect := [node for node in nodes if node not in reporting and node not in never]:
-        sentences.append(f"Only the other members reported on {members_text(indirect)}.")
+        sentences.append(f"Only the others reported on {members_text(indirect)}.")
     return " ".join(sentences)
 
 

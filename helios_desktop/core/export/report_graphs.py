@@ -15,7 +15,6 @@ import numpy as np
 from msgspec import structs
 
 from helios_desktop.core.cluster.history.series import Array, Sampled, SeriesKey
-from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
@@ -29,6 +28,7 @@ from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 
@@ -41,8 +41,6 @@ MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """No line connects samples that are further apart, also if their series has no break there."""
 _NAME_GAP: Final = 16
-_MARK_GAP: Final = 3.2
-"""The least distance of the names of lines, and of numbered marks, in percent."""
 _MAX_SENDERS: Final = 100
 """With more changes, their colours cannot be told apart."""
 _MAX_LINES: Final = 9
@@ -443,7 +441,6 @@ class Chart(NamedTuple):
         graphs: The graphs that have data.
         shades: The outages and the times without data.
         ticks: The labels of the time axis.
-        marks: For each entry of the incident's timeline, the positions of its time and of its number label,
             in percent of the time axis.
     """
 
@@ -452,7 +449,6 @@ class Chart(NamedTuple):
     graphs: Sequence[ReportGraph]
     shades: Sequence[Bar]
     ticks: Sequence[AxisLabel]
-    marks: Sequence[tuple[float, float]]
 
 
 def chart(
@@ -498,14 +494,12 @@ def chart(
         )
         for shown, lines in curves.graphs(summary.end)
     ]
-    marks = [round(percent(mark.at_ns, span), 2) for mark in (() if description is None else description.marks)]
     return Chart(
         lanes,
         max(0, len(nodes) - MAX_LANES),
         graphs,
         _shades(found, span, clock),
         axis_ticks(span, clock),
-        list(zip(marks, spread(marks, _MARK_GAP), strict=True)),
     )
 
 

@@ -150,7 +150,9 @@ def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, st
         if not summary.has_leaders:
             return "Unknown", f"No {summary.end.server} reported a leader in this range."
         if doubts:
-            return doubts[0], " ".join(f"{fact}." for fact in (*doubts[1:], "No fault of a member was recorded"))
+            return doubts[0], " ".join(
+                f"{fact}." for fact in (*doubts[1:], f"No fault of a {summary.end.noun} was recorded")
+            )
         title = SOURCES[summary.end.source].wording.no_incidents
         return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
     main = max(reversed(summary.incidents), key=importance)
@@ -160,7 +162,7 @@ def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, st
         title = "Data may have been lost" if worst.is_probable else _DATA_TITLES[worst.cause]
     elif incident.outage is not None:
         count = len(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
-        title = capitalized(incident.outage.phrase) + incident.outage.among(count)
+        title = capitalized(incident.outage.phrase, *incident.names) + incident.outage.among(count)
     elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
         title = "Writes were slow"
     elif all(row.incident.wrote and row.incident.is_begin_seen for row in summary.incidents):

@@ -34,7 +34,7 @@ class Band(NamedTuple):
         """The label, with the duration that the timeline has for the outage; "" for a time without data."""
         if (outage := self.outage) is None:
             return ""
-        if not (outage.is_lasting or outage.shortest_ns):
+        if not (outage.is_lasting or outage.has_minimum):
             return f"writes may have paused{outage.for_text}"
         what = "writes probably stopped" if outage.is_probable else outage.label + ("" if outage.is_proved else " seen")
         # Graphs are drawn less often than the panels, so a duration that still grows would differ from theirs.
@@ -87,8 +87,7 @@ def _ended_bands(outages: tuple[Outage, ...], first_ns: int) -> list[Band]:
 
 def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:
     end_ns = min(outage.ended_ns or last_ns, last_ns)
-    is_going_on = outage.ended_ns is None and (is_stopped or (outage.is_probable and outage.is_lasting))
+    is_going_on = outage.ended_ns is None and (is_stopped or (not outage.is_proved and outage.is_lasting))
     proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_until_ns, end_ns)
-    is_likely = outage.is_probable and (outage.is_lasting or outage.shortest_ns > 0)
-    is_red = (outage.is_certain or is_likely) and proved_ns[0] <= proved_ns[1]
+    is_red = outage.is_harmful and proved_ns[0] <= proved_ns[1]
     return Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)

@@ -345,7 +345,7 @@ def _latency_placeholder(state: ClusterState, *, is_mix: bool = False) -> str:
     if not all(observer.capabilities.reports_latency for observer in servers):
         return "No data: the members do not report the latency of their RPCs."
     if state.members.keys() == {leader}:
-        return f"No data: {leader} is the only member, so it sends no RPCs."
+        return f"No data: {leader} is the only node, so it sends no RPCs."
     if all(observer.node != leader for observer in servers):
         return f"No data: latency is measured by the leader. Add {leader}'s gateway to this connection."
     if is_mix:

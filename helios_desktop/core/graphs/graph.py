@@ -373,9 +373,12 @@ class GraphRow:
         value = self.current[name]
         detail = name if len(self.all_lines) > 1 else ""
         if len(self.lines) > 1:
-            samples = next(line.samples for line in self.lines if line.line.name == name)
+            shown = next(line for line in self.lines if line.line.name == name)
+            samples = shown.samples
             note = self.definition.note(samples, _time_before(samples, at_s))
             whose = whose_text(name, list(self.current.values()), self.definition, self.data.state)
+            if not shown.line.is_member:
+                whose = name
             detail = f"{name} {note}" if note else self.definition.highest or whose
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.threshold)
 

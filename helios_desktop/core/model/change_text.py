@@ -26,7 +26,7 @@ _ADDED_WORDS: Final = {
     "state_change": "became",
     "peer_change": "was to from the cluster address a voter",
     "error": "reported an",
-    "node_unreachable": "became stopped responding",
+    "node_unreachable": "became went down",
     "node_reachable": "was",
     "status_resumed": "reported",
 }
@@ -66,7 +66,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
         case NodeRestarted():
             # The row has the time of the report that showed it.
             earlier = f"{age_text(body.new_uptime_ns)} earlier, " if body.new_uptime_ns >= 2 * NS else ""
-            return f"{subject} restarted", f"{earlier}after an uptime of {age_text(body.old_uptime_ns)}"
+            return f"{subject} restarted", f"{earlier}after an uptime of at least {age_text(body.old_uptime_ns)}"
         case _:
             return None
 
@@ -74,7 +74,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
 def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
     match event.type, event.body:
         case "node_unreachable", NodeReach(reason=reason, is_stopped=is_stopped):
-            return (f"{subject} stopped responding", "") if is_stopped else (f"{subject} became unreachable:", reason)
+            return (f"{subject} went down", "") if is_stopped else (f"{subject} became unreachable:", reason)
         case "node_reachable" | "status_resumed", _:
             return f"{subject} {'was reachable' if event.type == 'node_reachable' else 'reported'} again", ""
         case "connection_lost", ConnectionEvent(cause=cause):

@@ -219,7 +219,7 @@ class NodeReach(Struct, frozen=True, gc=False):
         words = {
             "node_unreachable": "is unreachable",
             "node_reachable": "is reachable again",
-            "status_timeout": "stopped reporting",
+            "status_timeout": "is not responding",
             "status_resumed": "is reporting again",
         }
         return f"{self.node_id} {words.get(event_type, event_type)}" + (f": {self.reason}" if self.reason else "")
@@ -241,9 +241,9 @@ class NodeRestarted(Struct, frozen=True, gc=False):
     new_uptime_ns: int
 
     def summary(self, _event_type: str) -> str:
-        """Return a line like `node1 restarted: up 3 s, before 2 h`."""
+        """Return a line like `node1 restarted: up 3 s, before at least 2 h`."""
         uptime, before = age_text(self.new_uptime_ns), age_text(self.old_uptime_ns)
-        return f"{self.node_id} restarted: up {uptime}, before {before}"
+        return f"{self.node_id} restarted: up {uptime}, before at least {before}"
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `node_id`, `old_uptime_s` and `new_uptime_s`."""
@@ -304,7 +304,7 @@ class OtherCluster(Struct, frozen=True, gc=False):
         """Return a warning with the new members, or that they are simulated."""
         if self.is_simulated:
             return "a demo server responds in place of the cluster: its messages are simulated, and raise no alert"
-        return f"this may be another cluster: it has {members_text(sorted_names(self.members))}, and no known member"
+        return f"this may be another cluster: it has {members_text(sorted_names(self.members))}, all of them unknown"
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `members`, which is empty for a simulation."""

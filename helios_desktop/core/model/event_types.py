@@ -287,7 +287,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "node_unreachable": EventType(
         Severity.CRITICAL,
-        "The node is stopped, or the leader gets no response from it. The cluster keeps working while a majority "
+        "The node is down, or the leader gets no response from it. The cluster keeps working while a majority "
         "is left (Raft paper §5.5), but tolerates one less failure. Check that {node} and its machine are "
         "running; if they are, test the network to the leader in both directions.",
         synonyms="down dead offline partition heartbeat",

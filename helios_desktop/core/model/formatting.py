@@ -203,14 +203,28 @@ def duration_text(duration_ns: float) -> str:
     return with_unit(f"{seconds:.1f}", "s") if seconds < 60 else age_text(60 * NS)
 
 
-def duration_range_text(shortest_ns: int, longest_ns: int) -> str:
-    """Return a duration that is only known to be within limits: `0.9 to 1.3 s`, `up to 1.3 s`, or `1.3 s`."""
-    shortest, longest = duration_text(shortest_ns), duration_text(longest_ns)
+def duration_range_text(shortest_ns: int, longest_ns: int | None) -> str:
+    """Return a duration that is only known to be within limits, rounded outwards; "" if nothing is known.
+
+    Examples are `0.9 to 1.3 s`, `59 to 68 s`, `up to 1.3 s`, and `at least 14 s` without `longest_ns`.
+    """
+    is_in_seconds = (longest_ns or shortest_ns) < 120 * NS
+
+    def limit(duration_ns: int, rounded: Callable[[float], int]) -> str:
+        if (tenths := rounded(duration_ns * 10 / NS)) < 100:
+            return with_unit(f"{tenths / 10:.1f}", "s")
+        seconds = rounded(duration_ns / NS)
+        return with_unit(str(seconds), "s") if is_in_seconds else age_text(seconds * NS)
+
+    shortest = limit(shortest_ns, math.floor) if shortest_ns >= NS // 10 else ""
+    if longest_ns is None:
+        return shortest and f"at least {shortest}"
+    longest = limit(longest_ns, math.ceil)
+    if not shortest:
+        return f"up to {longest}"
     if shortest == longest:
         return longest
-    if shortest_ns < 95 * NS_PER_MS:
-        return f"up to {longest}"
-    return f"{split_unit(shortest)[0] if round(longest_ns / NS, 1) < 60 else shortest} to {longest}"
+    return f"{split_unit(shortest)[0] if is_in_seconds else shortest} to {longest}"
 
 
 # --- Times ------------------------------------------------------------------------------------------------------------

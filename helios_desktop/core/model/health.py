@@ -128,6 +128,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
     is_stopped: bool = False
     silence: Silence | None = None
     other_role: str = ""
+    absent_ns: EpochNs = 0
+    """If its state rests on its absence: when another member last reported meanwhile. Otherwise 0."""
 
     @property
     def took_part_ns(self) -> EpochNs | None:
@@ -144,9 +146,9 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def lost_text(self) -> str:
-        """The label of a lost member: `Stopped`, `Not responding`, `Unreachable`, `Partitioned`, or its own state."""
+        """The label of a lost member, such as `Down`, `Not responding`, `Unreachable`, or its own state."""
         if self.is_stopped:
-            return "Stopped"
+            return self.label or "Down"
         return "Not responding" if self.silence else self.other_role or self.reachability.value.capitalize()
 
 
@@ -188,6 +190,8 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     clues: tuple[Clue, ...] = ()
     cause: str = ""
     headline: str = ""
+    variant: str = ""
+    """The key of the rule's variant whose words describe the finding, or ""."""
     label: str = ""
 
 
@@ -232,6 +236,8 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     reasons: tuple[Reason, ...] = ()
     blind_spot: str = ""
     is_partial: bool = False
+    was_healthy_ns: tuple[EpochNs, EpochNs] | None = None
+    """While the level is unknown: start and end of the healthy time just before, if there was one."""
 
     @property
     def text(self) -> str:

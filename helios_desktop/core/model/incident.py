@@ -8,9 +8,9 @@ from msgspec import Meta, Struct, field
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
+from helios_desktop.core.model.formatting import duration_range_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import as_sentence, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, members_text, sorted_names
 from helios_desktop.core.model.timestamps import NS, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
@@ -20,7 +20,7 @@ CALM_NS: Final = 30 * NS
 _SERIOUS_NS: Final = 8 * NS  # in our runs, an election of the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
 """Each event has a copy of the spans, so endless trouble continues in a new incident."""
-WITHDRAWAL: Final = "The alarm that writes were probably stopped is withdrawn: nothing supports it."
+WITHDRAWAL: Final = "An alarm that writes were probably stopped is withdrawn: nothing supports it."
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"
@@ -29,8 +29,13 @@ _UNKNOWN_DURATION: Final = "unknown duration"
 _ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
 _ABOUT_WRITES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
 """While these last, the title itself says what happens to writes."""
-_CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
-"""For the causes whose names do not fit after "probably"."""
+_CAUSE_WORDS: Final = {
+    "stopped": "down",
+    "silent": "not responding",
+    "disk_hangs": "hung disk",
+    "data_differs": "different data",
+}
+"""For the causes whose names are not the words that users see."""
 
 
 class Certainty(StrEnum):
@@ -57,6 +62,8 @@ class Outage(Struct, frozen=True, gc=False):
         is_unapplied: The leader had committed many entries that waited to be applied.
         may_be_over: The end was not seen yet, but the present reports do not show that writes are stopped.
         earlier_ns: How long before `began_ns` the outage can have begun, within the uncertain end of the previous one.
+        observed: If it is not proved: the voters that reported throughout, and wrote nothing.
+        unobserved: If it is not proved: the other voters.
     """
 
     began_ns: tuple[EpochNs, EpochNs]
@@ -70,6 +77,8 @@ class Outage(Struct, frozen=True, gc=False):
     is_unapplied: bool = False
     may_be_over: bool = False
     earlier_ns: int = 0
+    observed: tuple[str, ...] = ()
+    unobserved: tuple[str, ...] = ()
 
     @property
     def is_proved(self) -> bool:
@@ -87,9 +96,26 @@ class Outage(Struct, frozen=True, gc=False):
         return self.ended_ns is None and not self.may_be_over
 
     @property
-    def is_certain(self) -> bool:
-        """Whether it is proved that the whole cluster could not write for some time; False if it is only possible."""
-        return self.is_proved and (self.shortest_ns > 0 or self.is_lasting)
+    def has_minimum(self) -> bool:
+        """Whether it certainly lasted for some time. Two statuses that arrive almost together do not show that."""
+        return self.shortest_ns >= NS // 10
+
+    @property
+    def is_harmful(self) -> bool:
+        """Whether it ranks as an outage, whatever doubt its words keep. Otherwise it is a pause that may have been."""
+        if self.certainty is Certainty.LOCAL:
+            return self.shortest_ns >= _SERIOUS_NS
+        return self.has_minimum or self.is_lasting
+
+    @property
+    def is_end_seen(self) -> bool:
+        """Whether it is known to be over. One that a recording or a log cuts off ends where it was last seen."""
+        return self.ended_ns is not None and (self.is_begin_seen or self.ended_ns > self.lasted_until_ns)
+
+    @property
+    def observed_text(self) -> str:
+        """The names in `observed`. Earlier versions did not store them."""
+        return members_text(self.observed) or "the watched part of the cluster"
 
     @property
     def is_serious(self) -> bool:
@@ -134,11 +160,7 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def text(self) -> str:
         """Its duration: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` while it lasts. Rounded outwards."""
-        step_ns = NS // 10 if (self.longest_ns or self.shortest_ns) < 60 * NS else NS
-        shortest_ns = self.shortest_ns // step_ns * step_ns
-        if self.longest_ns is None:
-            return f"at least {duration_text(shortest_ns)}" if shortest_ns else _UNKNOWN_DURATION
-        return duration_range_text(shortest_ns, -(-self.longest_ns // step_ns) * step_ns)
+        return duration_range_text(self.shortest_ns, self.longest_ns) or _UNKNOWN_DURATION
 
     @property
     def for_text(self) -> str:
@@ -183,15 +205,27 @@ class Outage(Struct, frozen=True, gc=False):
     def effect(self) -> str:
         """The outage's effect on writes, as a clause such as `writes were stopped` or `writes may have paused`."""
         if self.certainty is Certainty.LOCAL:
-            return "the observed members could not write"
+            return f"{self.observed_text} could not write"
+        if self.is_lasting and self.is_probable and self.for_text:
+            return "writes have probably been stopped"
         if self.is_lasting:
             return f"writes {'have been' if self.for_text else 'are'} {self.verb}"
-        return f"writes were {self.verb}" if self.shortest_ns else "writes may have paused"
+        return f"writes were {self.verb}" if self.has_minimum else "writes may have paused"
+
+    @property
+    def past_effect(self) -> str:
+        """`effect` for a past time inside the outage, whether it has ended since or not."""
+        return self.effect if self.certainty is Certainty.LOCAL else f"writes were {self.verb}"
 
     @property
     def phrase(self) -> str:
         """`effect` with the duration, such as `writes were stopped for 0.9 to 2.1 s`."""
         return self.effect + self.for_text
+
+    @property
+    def sentence(self) -> str:
+        """`phrase` as a sentence."""
+        return as_sentence(self.phrase, *self.observed)
 
     @property
     def leaderless_effect(self) -> str:
@@ -297,6 +331,8 @@ class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_de
     was_leader: bool = False
     detail: str = ""
     value: float | None = None
+    variant: str = ""
+    """See `Finding.variant`."""
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -344,6 +380,8 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     was_leader: bool = False
     detail: str = ""
     value: float | None = None
+    variant: str = ""
+    """See `Finding.variant`."""
 
     @property
     def weight(self) -> tuple[bool, Severity, bool, int]:
@@ -465,6 +503,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def nodes(self) -> tuple[str, ...]:
         """The members of all faults, sorted."""
         return nodes_of(self.faults)
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """The members that its sentences can begin with, and which must not be capitalised."""
+        return (*self.nodes, *(node for outage in self.outages for node in outage.observed))
 
     @property
     def node(self) -> str:
@@ -618,7 +661,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def sentence(self) -> str:
         """The summary from `text()` with a full stop, capitalised unless it begins with the name of a member."""
-        return as_sentence(self.text(), *self.nodes)
+        return as_sentence(self.text(), *self.names)
 
     def summary(self, _event_type: str) -> str:
         """Return `text`, with the durations of the faults if the incident is closed."""
@@ -634,16 +677,17 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def worst_outage(self) -> str:
-        """A phrase such as `writes are stopped` if a proved outage is the worst part of the incident; otherwise "".
+        """A phrase such as `writes are stopped` if a harmful outage is the worst part of the incident; otherwise "".
 
         Danger to the data is worse. An ended outage counts only if it lasted at least `NOTICEABLE_S`.
         """
         outage = self.outage
         is_about_data = any(fault.cause in _ABOUT_DATA for fault in self.faults)
-        if outage is None or outage.certainty is Certainty.LOCAL or is_about_data:
+        if outage is None or not outage.is_harmful or is_about_data:
             return ""
         if outage.ended_ns is None:
             is_lasting = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged
+            is_lasting = is_lasting and outage.certainty is not Certainty.LOCAL
             return (
                 f"writes are {outage.verb}"
                 if is_lasting and outage.is_lasting and self.cause not in _ABOUT_WRITES
@@ -665,6 +709,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             return title, ""  # the effects of an earlier fault would seem to be those of the present fault
         has_led = any(fault.was_leader for fault in self.alike(self.faults[-1]))
         is_clear = has_led and self.new_leader not in (None, *self.nodes)
+        is_clear = is_clear and all(outage.ended_ns for outage in self.outages)
         what = f"{title}; {self.new_leader} took over" if is_clear else title
         outage = self.outage
         if outage is None or outage.ended_ns is None:

@@ -48,3 +48,8 @@ def members_text(names: Sequence[str], conjunction: str = "and") -> str:
 def plural(count: int, noun: str) -> str:
     """Return `1 event` or `3 events`, for a noun whose plural ends in “s”."""
     return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def with_noun(template: str, noun: str) -> str:
+    """Return a template with `noun` in place of the word “member”. Call it before any name is filled in."""
+    return re.sub(r"\bmember(?=s?\b)", noun, template)

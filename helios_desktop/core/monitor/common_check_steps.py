@@ -327,7 +327,7 @@ class GatewayChecks:
         if not capabilities.pushes_changes:
             return ok("Helios gateway; some data is polled over REST.")
         if capabilities.numbers_messages:
-            return ok("Recorder or demo server (helios-gateway).")
+            return ok("Documented API; all message types are pushed, and numbered.")
         return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> Verdict:
@@ -422,7 +422,7 @@ class MemberChecks:
             text = f"{report.node} is a learner, and does not know the other members."
             return note(text, "Connect to a voting member.")
         members = sorted_names(self._session.state.members)
-        text = f"The cluster has {plural(len(members), 'member')}: {detail_of(', '.join(members))}."
+        text = f"The cluster has {plural(len(members), self._session.state.noun)}: {detail_of(', '.join(members))}."
         return ok(f"{text} This check does not show whether the others are up." if len(members) > 1 else text)
 
     async def try_metrics(self) -> Verdict:

@@ -6,7 +6,8 @@ These are faults and outages, periods without data, the start, and the events th
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import accumulate, chain, groupby
+from itertools import accumulate, chain, groupby, pairwise
+from operator import attrgetter
 from typing import Final
 
 from msgspec.structs import replace
@@ -76,7 +77,12 @@ def _period(row: Row) -> Period:
 
 def _with_end(row: Row, until_ns: int) -> Row:
     duration = length_text(row.at_ns, until_ns) if until_ns > row.at_ns else ""
-    return replace(row, duration=duration, duration_ns=max(0, until_ns - row.at_ns))
+    end_ns = None if row.is_lasting else until_ns
+    return replace(row, duration=duration, duration_ns=max(0, until_ns - row.at_ns), end_ns=end_ns)
+
+
+def _without_end(row: Row) -> Row:
+    return replace(row, end_ns=None, is_end_unknown=True)
 
 
 def _no_data(since_ns: int, until_ns: int | None, reason: str) -> Row:
@@ -108,7 +114,7 @@ class Context:
         self.first_ns: EpochNs | None = None
         self._begin = "Recording started." if is_recorded else "Monitoring started."
         self._events: dict[int, tuple[Row, Fact]] = {}
-        self._elected: dict[int, tuple[str, int, int]] = {}  # node, term and time of what new leaders sent themselves
+        self._elected: dict[int, Row] = {}  # what new leaders sent themselves
         self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # with the number of the last event
         self._final: dict[tuple[str, int], IncidentRow] = {}
         self._cut_rises: dict[LatencyRise, int] = {}
@@ -119,9 +125,9 @@ class Context:
         self._settled_for: object = None
 
     @property
-    def reported_wins(self) -> Collection[int]:
-        """The numbers of the events in which a node itself reported that it became leader."""
-        return self._elected.keys()
+    def reported_wins(self) -> Mapping[int, Row]:
+        """The rows in which a node itself reported that it became leader, by the number of their event."""
+        return self._elected
 
     def add(self, number: int, event: Event) -> None:
         """Remember an event about an incident, a won election or one of `CONTEXT_TYPES`. Others are ignored.
@@ -139,7 +145,7 @@ class Context:
             row = event_row(number, event)
             self._events[number] = replace(row, kind=RowKind.OTHER) if was_leader_already(event) else row, body
         elif isinstance(body, StateChange) and not event.is_derived and role_of(body.new_state) is Role.LEADER:
-            self._elected[number] = event.node, body.term, event.at_ns
+            self._elected[number] = event_row(number, event)
         else:
             return
         self._settled_for = None
@@ -216,7 +222,7 @@ class Context:
         explained = _Periods(("", _period(row)) for row in (*silent, *filter(_leaves_nobody, (*over, *lasting))))
         blind = self._blind | {span.since_ns: span.until_ns for span in (live.blind_spans if live else ())}
         gaps += (
-            _no_data(since_ns, until_ns, "The state of the cluster was not reported.")
+            self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
             for since_ns, until_ns in blind.items()
             if (until_ns or _NO_END) - since_ns >= _SHORTEST_GAP_NS
             and not explained.cover("", (since_ns, until_ns or _NO_END))
@@ -233,14 +239,16 @@ class Context:
         self, events: Sequence[tuple[Row, Fact]], faults: _Periods, silent: _Periods
     ) -> Callable[[Row, Fact], bool]:
         """Return the test of whether an event adds nothing to another row."""
-        elected = _Periods((f"{node} {term}", (at_ns, at_ns)) for node, term, at_ns in self._elected.values())
+        elected = _Periods((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._elected.values())
+        repeated = _repeated_wins([*self._elected.values(), *(row for row, _body in events if row.is_election)])
         crashes = _Periods((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
 
         def is_redundant(row: Row, body: Fact) -> bool:
             node, period = _name(row), _period(row)
             match body:
                 case LeaderChange(term=term):
-                    return any(elected.cover(f"{node} {known or 0}", period) for known in (term, None))
+                    is_reported = any(elected.cover(f"{node} {known or 0}", period) for known in (term, None))
+                    return is_reported or row.key in repeated
                 case NodeRestarted():  # it is only noticed with the next uptime
                     return faults.cover(node, period, CALM_NS) or crashes.cover(node, period)
                 case NodeReach():
@@ -292,11 +300,24 @@ class Context:
                 nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
                 subject=one_line(f"Helios Desktop {verb} to {names}{'' if first.rest.startswith('(') else '.'}"),
             )
-            yield replace(row, is_lasting=is_live) if until_ns == _NO_END else _with_end(row, until_ns)
+            yield replace(row, is_lasting=is_live) if until_ns == _NO_END else self._cut_off(_with_end(row, until_ns))
+
+    def _cut_off(self, row: Row) -> Row:
+        """Mark the end of a period as unknown if it is only the end of a run."""
+        return _without_end(row) if row.end_ns in self._ends_ns else row
 
 
 def _name(row: Row) -> str:
     return row.nodes[0] if row.nodes else row.observer
+
+
+def _repeated_wins(wins: Iterable[Row]) -> set[str]:
+    """Return the keys of the wins that name the node and the term of the win before, however much later.
+
+    Only neighbours are compared, because terms begin again in a cluster that has lost its data.
+    """
+    pairs = pairwise(sorted(wins, key=attrgetter("position")))
+    return {row.key for before, row in pairs if before.nodes == row.nodes and before.term in (None, row.term)}
 
 
 def _next(times_ns: Sequence[int], at_ns: int) -> int:
@@ -336,7 +357,7 @@ def _latency_rises(
         row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in lasting)
         row = _with_end(row, rise.until_ns or cut_ns.get(rise, peak.at_ns))
         if not (rise.is_end_seen or row.is_lasting):
-            row = replace(row, rest=END_UNKNOWN, duration=row.duration and f"> {row.duration}")
+            row = replace(_without_end(row), rest=END_UNKNOWN, duration=row.duration and f"> {row.duration}")
         yield peak.key, row
 
 

@@ -5,13 +5,14 @@ from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
+from helios_desktop.core.cluster.incidents.title import rule_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident import nodes_of
 from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.timeline.hindsight import is_loss, is_trouble
+from helios_desktop.core.timeline.hindsight import is_trouble
 from helios_desktop.core.timeline.row import Row
 
 
@@ -46,7 +47,7 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
             rows[0].at_ns,
             None if any(row.is_lasting for row in rows) else max(row.until_ns for row in rows),
             _label(rows),
-            any(row.severity is Severity.CRITICAL or is_loss(row) for row in rows),
+            any(row.severity is Severity.CRITICAL or row.is_loss for row in rows),
             rows,
         )
         for rows in groups
@@ -77,5 +78,5 @@ def _label(rows: Sequence[Row]) -> str:
     if not faults:
         return "no writes"
     main = max(faults, key=lambda fault: (bool(fault.node), fault.weight))
-    word = RULES[main.cause].label if main.cause in RULES else main.cause
+    word = rule_of([main]).label if main.cause in RULES else main.cause
     return f"{main.node} {'probably ' if main.is_probable else ''}{word[:1].lower()}{word[1:]}".lstrip()

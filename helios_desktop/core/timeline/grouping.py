@@ -1,17 +1,20 @@
-"""Groups repeated rows and names the days, for the window and for Markdown. The other exports keep every row."""
+"""Groups repeated rows and names the days, for window, report and Markdown. The other exports keep every row."""
 
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Sequence
+from heapq import nlargest
 from itertools import groupby
 from operator import attrgetter, itemgetter
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.formatting import Zone, count_text, date_text, day_text, row_time_text, time_text
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import Zone, count_text, date_text, day_text, time_text
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
-from helios_desktop.core.model.sentences import as_sentence, members_text, sorted_names
+from helios_desktop.core.model.sentences import members_text, sorted_names
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.faults import end_sentence
 from helios_desktop.core.timeline.row import Row, RowKind
 
 REPEAT_NS: Final = 300 * NS
@@ -33,6 +36,11 @@ class RowGroup(NamedTuple):
 
     row: Row
     rows: tuple[Row, ...]
+
+    @property
+    def table_row(self) -> Row:
+        """`row` for a table that has a column for the end, and so needs no sentence about it."""
+        return self.rows[0] if len(self.rows) == 1 else self.row
 
 
 def unbundled(rows: Iterable[Row]) -> list[Row]:
@@ -71,6 +79,16 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
     return sorted(groups, key=lambda group: group.row.position, reverse=True)
 
 
+def most_important(groups: Iterable[RowGroup], limit: int) -> list[RowGroup]:
+    """Return at most `limit` groups, oldest first. Outages stay first, then new leaders, then faults."""
+
+    def importance(group: RowGroup) -> tuple[bool, bool, bool, Severity]:
+        row = group.row
+        return row.kind is RowKind.OUTAGES, row.is_election, row.kind is RowKind.FAULTS, row.severity
+
+    return sorted(nlargest(limit, groups, key=importance), key=lambda group: group.row.position)
+
+
 def _groups(rows: Iterable[Row]) -> list[list[Row]]:
     groups: list[list[Row]] = []
     latest: dict[object, list[Row]] = {}
@@ -95,7 +113,7 @@ def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
     """Move each row that only says that writes may have paused into the election of that time, if one is listed."""
     won = [(row.at_ns, group) for group in groups for row in group if row.is_election]
     for group in [group for group in groups if group[0].type == "pause"]:
-        if (outage := group[0].outage) is not None and outage.ended_ns is not None and not outage.shortest_ns:
+        if (outage := group[0].outage) is not None and outage.ended_ns is not None and not outage.has_minimum:
             place = bisect_left(won, outage.began_ns[0], key=itemgetter(0))
             if place < len(won) and won[place][0] <= outage.ended_ns + STATUS_PERIOD_NS:
                 insort(won[place][1], group.pop(), key=attrgetter("position"))
@@ -118,11 +136,17 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
             return last is previous and row.event is not None and not (row.kind in LANDMARKS or row.duration_ns)
 
 
+def _with_end(row: Row, zone: Zone) -> Row:
+    """Add when it was over, right after its first sentence: a long text is cut from its end."""
+    if not (end := end_sentence(row, zone)):
+        return row
+    return replace(row, rest=f"{row.rest} {end}" if row.subject.endswith(":") else f"{end} {row.rest}".rstrip())
+
+
 def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     first = rows[0]
     if len(rows) == 1:
-        back = "" if first.back_ns is None else f"Back at {row_time_text(first.back_ns, first.at_ns, zone)}."
-        return replace(first, rest=f"{back} {first.rest}".strip()) if back else first
+        return _with_end(first, zone)
     nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
     until, main = f"until {time_text(rows[-1].at_ns, zone)}", next((row for row in rows if row.is_election), first)
     row = replace(main, key=f"group {first.key}", nodes=nodes, repeats=b"")
@@ -130,11 +154,14 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
         rest = f"of {members_text(nodes)}, {until}" if nodes else until
         return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
     if pauses := [inner.outage for inner in rows if inner.outage]:
-        paused = as_sentence(max(pauses, key=attrgetter("weight")).phrase)
+        paused = max(pauses, key=attrgetter("weight")).sentence
         return replace(row, rest=f"{row.rest}. {paused}" if row.rest else paused)
+    if main.is_election:
+        return replace(row, rest=f"{row.rest} (and {count_text(len(rows) - 1, 'other change')} of role)".lstrip())
     if row.kind is RowKind.ELECTIONS:
-        more = f"and {count_text(len(rows) - 1, 'other change')} of role{'' if main.is_election else f' {until}'}"
-        return replace(row, rest=f"{row.rest} ({more})".lstrip())
+        # Without a winner, the last change says how things stand.
+        more = f"the last of {count_text(len(rows))} changes of role {until}"
+        return replace(row, subject=rows[-1].subject, rest=f"{rows[-1].rest} ({more})".lstrip())
     is_cut = first.at_ns < whole_from_ns and not (row.kind is RowKind.ERRORS or row.is_unread)
     times = ("at least " if is_cut else "") + count_text(sum(inner.count for inner in rows), "time")
     if row.subject.endswith(":"):  # a long error is cut from its end, so the count comes first

@@ -5,13 +5,14 @@ contradict the rows, which have the true beginning and end. Here the rows decide
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.roles import leadership_at
 from helios_desktop.core.cluster.incidents.faults import covered_ns
-from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
+from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase, rule_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, assess
@@ -28,10 +29,10 @@ from helios_desktop.core.model.health import (
     Silence,
     Writes,
 )
-from helios_desktop.core.model.incident import Fault, Incident, Outage, nodes_of
+from helios_desktop.core.model.incident import Certainty, Fault, Incident, Outage, nodes_of
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import capitalized, plural
+from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.row import Row, RowKind
 
@@ -108,17 +109,7 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
 
 def is_trouble(row: Row) -> bool:
     """Return whether a row is a fault or an outage. A planned restart is, but not an election that went well."""
-    return row.incident is not None and (row.severity >= Severity.WARNING or is_loss(row))
-
-
-def is_loss(row: Row) -> bool:
-    """Return whether a row is a fault during which its member took no part."""
-    fault, spans = row.fault, row.incident.spans if row.incident else ()
-    if fault is None or not fault.node or _scope(fault) is not Scope.CAUSE:
-        return False
-    own = (span for span in spans if span.is_lost and span.node == fault.node and span.cause == fault.cause)
-    is_found = any(span.since_ns <= row.until_ns and fault.since_ns <= span.until_ns for span in own)
-    return is_found or fault.cause in {"stopped", "frozen"}  # these are also proved afterwards
+    return row.incident is not None and row.severity >= Severity.WARNING
 
 
 def _scope(fault: Fault) -> Scope:
@@ -126,7 +117,7 @@ def _scope(fault: Fault) -> Scope:
 
 
 def _importance(row: Row) -> tuple[bool, Severity, bool, int]:
-    return row.fault is not None, row.severity, is_loss(row), row.at_ns
+    return row.fault is not None, row.severity, row.is_loss, row.at_ns
 
 
 def _may_cover(row: Row, outage: Outage, at_ns: int) -> bool:
@@ -147,7 +138,7 @@ def _named(faults: Sequence[Fault]) -> Iterator[str]:
 
 
 def _finding(fault: Fault) -> Finding:
-    (text,), label = _named([fault]), RULES[fault.cause].label if fault.cause in RULES else fault.cause_text
+    (text,), label = _named([fault]), rule_of([fault]).label if fault.cause in RULES else fault.cause_text
     return Finding(
         nodes=nodes_of([fault]),
         text=f"{text}.",
@@ -159,11 +150,15 @@ def _finding(fault: Fault) -> Finding:
 
 
 def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
-    row = max((row for row in troubles if row.fault and row.fault.node == recorded.id), key=is_loss, default=None)
+    row = max(
+        (row for row in troubles if row.fault and row.fault.node == recorded.id),
+        key=attrgetter("is_loss"),
+        default=None,
+    )
     if row is None or (fault := row.fault) is None:
         return MemberHealth(recorded.id) if recorded.is_lost else replace(recorded, label="")
     finding = _finding(fault)
-    if not is_loss(row):
+    if not row.is_loss:
         is_back = recorded.is_lost and _scope(fault) is not Scope.CAUSE
         return replace(MemberHealth(recorded.id) if is_back else recorded, label=finding.label)
     found = Reachability.PARTITIONED if fault.cause == "partitioned" else Reachability.UNREACHABLE
@@ -187,7 +182,8 @@ def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: Clu
     has_led = not is_leaderless if lane is None else lane.leader == health.leader
     if health.leader and has_led and health.leader not in _lost(health.members.values()):
         return health
-    is_proved = is_leaderless and row is not None and row.kind is RowKind.OUTAGES and row.covers(at_ns)
+    is_inside = row is not None and row.kind is RowKind.OUTAGES and row.covers(at_ns)
+    is_proved = is_leaderless and is_inside and outage is not None and outage.certainty is not Certainty.LOCAL
     deposed = {
         node: MemberHealth(node, label=old.label) for node, old in health.members.items() if old.role is Role.LEADER
     }
@@ -200,14 +196,16 @@ def _with_writes(health: ClusterHealth, row: Row | None, at_ns: int) -> ClusterH
         return replace(health, writes=writes, writes_text=_WRITES[writes])
     if not (row.covers(at_ns) and is_trouble(row)):
         return replace(health, writes=Writes.UNKNOWN, writes_text="Writes may have paused.")
-    text = f"Writes were {outage.verb}." if outage.is_proved or outage.is_probable else f"{capitalized(outage.effect)}."
+    text = as_sentence(outage.past_effect, *outage.observed)
     return replace(health, writes=Writes.STOPPED if outage.is_proved else Writes.UNKNOWN, writes_text=text)
 
 
 def _consequence(health: ClusterHealth, tolerance: int | None) -> str:
     text = health.writes_text
     if tolerance is not None and health.writes is not Writes.UNKNOWN:
-        text = f"{text[:-1]}, and the cluster tolerated {plural(tolerance, 'failure') if tolerance else 'no failure'}."
+        more = "more " if _lost(health.members.values()) else ""
+        spare = plural(tolerance, f"{more}failure") if tolerance else f"no {more}failures"
+        text = f"{text[:-1]}, and the cluster could tolerate {spare}."
     if health.leader is not None:
         return f"{health.leader} was leader. {text}"
     return f"There was no leader. {text}" if health.has_leader is False else text

@@ -2,7 +2,7 @@
 
 import math
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from enum import StrEnum
 from typing import Final
 
@@ -81,12 +81,12 @@ class Row(Struct, frozen=True, kw_only=True):
         duration: `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`; "" if no duration is shown.
         duration_ns: The minimum duration; None for a point in time.
         is_lasting: Whether it is still going on.
-        is_by_then: The change was not observed when it happened, and is only known to have happened by `at_ns`.
         is_new_leader: Whether the node became leader.
         is_unread: Whether it is a message that was not understood. Its `subject` has its node and its type.
         term: The term of a change of role; None if unknown.
-        back_ns: When the node of a fault took part again, on the clock of `at_ns`; None unless the node was lost and
-            its return was seen.
+        is_loss: Whether it is a fault during which its member took no part.
+        end_ns: When it was over, at the latest; None for a moment, while it lasts, or if `is_end_unknown`.
+        is_end_unknown: Whether the monitor missed its end.
         event: The number of the row's event, for `Timeline.event`; None if the row has no event.
         observer: The server that reported the event, or "".
         incident: The incident to which `fault` or `outage` belongs.
@@ -107,11 +107,12 @@ class Row(Struct, frozen=True, kw_only=True):
     duration: str = ""
     duration_ns: int | None = None
     is_lasting: bool = False
-    is_by_then: bool = False
     is_new_leader: bool = False
     is_unread: bool = False
     term: int | None = None
-    back_ns: EpochNs | None = None
+    is_loss: bool = False
+    end_ns: EpochNs | None = None
+    is_end_unknown: bool = False
     event: int | None = None
     observer: str = ""
     incident: Incident | None = None
@@ -151,6 +152,12 @@ class Row(Struct, frozen=True, kw_only=True):
     def position(self) -> Position:
         """The sort key and paging cursor: time, event number (-1 without an event) and key."""
         return self.at_ns, -1 if self.event is None else self.event, self.key
+
+    def end_text(self, time_text: Callable[[EpochNs], str]) -> str:
+        """Return the cell of a column *End*: `time_text` of `end_ns`, or `unknown`; "" if the row has no end yet."""
+        if self.end_ns is not None:
+            return time_text(self.end_ns)
+        return "unknown" if self.is_end_unknown else ""
 
     def covers(self, at_ns: EpochNs) -> bool:
         """Return whether a time is within the row's duration."""
@@ -246,7 +253,6 @@ def event_row(number: int, event: Event) -> Row:
         nodes=(event.node,) if event.node else (),
         subject=subject,
         rest=rest,
-        is_by_then=event.follows_gap,
         is_new_leader=_is_new_leader(event),
         is_unread=isinstance(event.body, Unknown | Malformed),
         term=(event.body.term or None) if isinstance(event.body, StateChange | LeaderChange) else None,

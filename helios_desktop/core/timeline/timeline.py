@@ -270,6 +270,10 @@ class Timeline:
         left_out = {RowKind.STEPS, RowKind.NOTES}
         return [row for row in self._others if row.duration_ns is not None and row.kind not in left_out]
 
+    def elections(self) -> list[Row]:
+        """Return the row that names the winner of each election, in no particular order."""
+        return [*self._context.reported_wins.values(), *(row for row in self._others if row.is_election)]
+
     def notes(self) -> list[Note]:
         """Return all bookmarks and notes, oldest first."""
         return [row.note for row in self._others if row.note is not None]

@@ -12,10 +12,11 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.config.cluster_config import load_credentials
+from helios_desktop.core.config.cluster_config import ask_for_password, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.tasks import report_error
 from helios_desktop.core.system.threads import in_thread
@@ -79,7 +80,7 @@ class SessionFile:
 class SessionRestore:
     """Reopens the clusters of the last session, and saves which clusters are open. Nothing happens until `run`.
 
-    A cluster whose secret is not saved is opened without one, so it asks for a login like any other.
+    If the user does not give a missing password, the cluster is opened without it, and shows that it is not monitored.
 
     Args:
         program: Opens the clusters, and reports which are open.
@@ -87,10 +88,12 @@ class SessionRestore:
 
     Attributes:
         shown: The cluster that the window showed last. `WindowHost` sets it.
+        ask: Asks for a password that is not saved; None if there is nobody to ask.
     """
 
     def __init__(self, program: Program, file: SessionFile) -> None:
         self.shown: OpenCluster | None = None
+        self.ask: Ask | None = None
         self._program = program
         self._file = file
         self._remaining: tuple[LastCluster, ...] = ()
@@ -179,8 +182,11 @@ class SessionRestore:
             saved = last  # a mistake in that file is no reason to stop monitoring
         if saved is None:
             return  # the user has deleted it
+        credentials = await load_credentials(saved, self._program.secrets)
+        if credentials is None and self.ask is not None:
+            credentials = await ask_for_password(saved, self.ask)
         try:
-            config = make_config(saved, await load_credentials(saved, self._program.secrets) or Credentials())
+            config = make_config(saved, credentials or Credentials())
         except TargetError as error:
             name = saved.name or ", ".join(saved.addresses)
             raise TargetError(error.field, f"{name} is not monitored. {error}") from error

@@ -34,7 +34,7 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
         )
     health = assess(source.state, source.now_ns())
     level = shown_level(source.state, health)
-    is_blind = (level, health.level) == (Health.DEGRADED, Health.UNKNOWN)
+    is_blind = health.level is Health.UNKNOWN and level in (Health.DEGRADED, Health.CRITICAL)
     return level, "No data" if is_blind else opened.names.shorten(health.headline)
 
 

@@ -79,7 +79,7 @@ class ConnectionTest(QWidget):
         self.use_ssh = ToolButton("Or use etcd over SSH, which needs no local files", "arrow")
         self._steps, self._members = vbox(), vbox()
         self._members_title, self._advice_title = (
-            make_label("Members", kind="heading"),
+            make_label("Cluster", kind="heading"),
             make_label("What to do", kind="heading"),
         )
         self._build()

@@ -210,10 +210,12 @@ def _ready(check: ClusterCheck) -> CheckSummary:
     if state is None or not state.members:
         return CheckSummary("Ready to connect", outcome=Outcome.OK)
     health, total, responding = state.health, len(state.members), len(responding_members(state))
-    if responding < total:
-        members = f"{responding} of {total} members responded to the test"
+    if responding >= total:
+        members = f"all {total} {state.noun}s respond" if total > 1 else f"its only {state.noun} responds"
     else:
-        members = f"all {total} members respond" if total > 1 else "its only member responds"
+        members = f"{responding} of {total} {state.noun}s responded to the test"
+        if not state.lists_servers and (not_asked := total - len(state.observers)) > 0:
+            members += f"; {not_asked} {'was' if not_asked == 1 else 'were'} not asked"
     if health.level is Health.HEALTHY:
         detail = f"The cluster is healthy, and {members}."
     elif health.level is Health.UNKNOWN:

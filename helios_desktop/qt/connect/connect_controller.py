@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, load_credentials
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins, release_logins_later
@@ -237,8 +237,11 @@ class ConnectController:
 
     async def _open(self, saved_cluster: SavedCluster) -> None:
         credentials = await load_credentials(saved_cluster, self._host.secrets)
+        if credentials is None and self._host.secrets.is_persistent:
+            await self._ask_and_connect(saved_cluster)  # which saves the password
+            return
+        credentials = credentials or await ask_for_password(saved_cluster, self.questions.ask)
         if credentials is None:
-            await self._ask_and_connect(saved_cluster)
             return
         try:
             config = make_config(saved_cluster, credentials)

@@ -224,7 +224,9 @@ class GraphCanvas(QWidget):
         texts |= {f"from {names.of(node)}" for _since_s, node in self.selection.graphs[LATENCY].senders if node}
         widest = max((measure_text(text, px) for text in texts), default=0)
         needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
-        least = max(measures.names, needed - max(0, round(widest - measure_text("node10", px))))
+        # Only the names of nodes can be shortened.
+        whole = ("node10", *(line.name for line in lines if not line.is_member))
+        least = max(measures.names, needed - max(0, round(widest - max(measure_text(text, px) for text in whole))))
         return max(least, min(needed, round(1.4 * measures.names), self.width() - self.gutter - _GOOD_PLOT_PX))
 
     # Data

@@ -11,7 +11,6 @@ from PySide6.QtGui import QImage
 from helios_desktop.core.cluster.headline import headline_covers
 from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
-from helios_desktop.core.cluster.incidents.description import EvidenceLine, IncidentDescription
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.journal.errors import FAILURES
@@ -21,6 +20,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.recordings.state_at import EmptyError, state_at_time
 from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.timeline.description import EvidenceLine, IncidentDescription
 from helios_desktop.qt.inspector.connectivity_drawing import draw_connectivity
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -75,30 +75,27 @@ class IncidentDetails(DetailsPage):
             return self._present()
         short = view.names.shorten
         is_open = view.is_present and description.incident.until_ns is None
-        self.title = short(description.why or description.title)
         # The headline is about the present, and only about what matters most.
         is_named = is_open and headline_covers(view.health, description.incident)
+        self.title = short(description.title if is_named else f"{description.title} {description.duration}".rstrip())
         marks = [
             DetailLine(time_text(mark.at_ns, description.zone), short(mark.what), short(mark.more))
             for mark in description.marks
         ]
-        # The band says whether writes work now. The panel adds for how long they did not.
-        is_redundant = is_open and description.incident.outage is None and not description.incident.slow_s
         offered = self._offered(description.graphs).items()
         graphs = [DetailLine("Show", title, link=f"graph:{key}") for key, title in offered]
         what, more = description.impact
         impact = cited(what) + (paragraph("", short(more)) if more else "")
         return "".join(
             (
-                ""
-                if is_named
-                else section(short(f"{description.title} {description.duration}"), paragraph("", description.period)),
-                section("Impact on writes", "" if is_redundant else impact),
-                section("Timeline", numbered(marks)),
+                "" if is_named else paragraph("", description.period),
+                section("Impact on writes", impact),
+                section("What to do", steps(description.steps, short)) if is_open else "",
+                section("What happened", numbered(marks)),
                 section("Graphs that explain it", lines(graphs, 48)),
                 self._connectivity(description, is_open=is_open),
-                section("Evidence", *self._evidence(description.evidence)),
-                section("What to do", steps(description.steps, short)),
+                section("Evidence", *self._evidence(description.evidence), cited("", short(description.why))),
+                "" if is_open else section("What to do", steps(description.steps, short)),
                 self._others(description) + self._blind_spot() if view.is_present else "",
             )
         )

@@ -96,15 +96,15 @@ class NodeDetails(DetailsPage):
         self.test.setVisible(self._address() is not None and view.is_present)
         self.json.setVisible(node is not None and self._status(state) is not None)
         if node is None or view.missing:
-            return paragraph("", view.missing or f"{self.title} is not a member at this time.")
+            return paragraph("", view.missing or f"{self.title} is not in the cluster at this time.")
         member = view.health.members.get(node.id) or MemberHealth(node.id)
         sentence = state.role_word(member) if member.reason is None else member.reason.text
-        if member.is_lost and member.label and member.label.lower() != member.reachability.value:
+        if member.is_lost and member.label and member.label != member.lost_text:
             sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
         last_ns = member.took_part_ns
         last_seen = "" if last_ns is None else f"It last took part {age_text(now_ns - last_ns)} ago."
         findings = [
-            paragraph("", finding.text)
+            paragraph("", finding.text.removeprefix(sentence).strip())
             for finding in view.health.findings
             if node.id in finding.nodes and finding.text not in sentence
         ]
@@ -340,7 +340,7 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
     """Return what a node reports about itself."""
     report = gateway.report
     if report.stopped is not None:
-        return "Its gateway reports that it is stopped.", ""
+        return "Its gateway reports that it is down.", ""
     if report.role is None:
         return "No status yet.", ""
     role = report.other_role or gateway.capabilities.role_text(report.role.value).capitalize()

@@ -10,7 +10,6 @@ from typing import Final
 
 from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
-from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.event_filter import EventFilter
@@ -27,6 +26,7 @@ from helios_desktop.core.model.timestamps import MINUTE_NS, EpochNs
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import Progress
+from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, radio_rows

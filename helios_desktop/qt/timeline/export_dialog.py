@@ -215,7 +215,7 @@ class ExportDialog(WritingDialog):
                 f"Too many rows for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
             )
             return
-        QGuiApplication.clipboard().setText(header + "".join(lines))
+        QGuiApplication.clipboard().setText("".join(request.format.document(header, lines)))
         self._show_message("Copied.")
 
     def _write_chosen(self) -> Write:

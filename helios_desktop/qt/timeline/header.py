@@ -214,7 +214,7 @@ class TimelineHeader(QWidget):
         """Show the search field while it has a text or the focus, and the node that is selected."""
         nodes = self.applied_filter.nodes or frozenset()
         self._search_line.setVisible(self.applied_filter != EventFilter() or self._is_typing or self._has_message)
-        noun = "members" if self._view.latest.server == "member" else "nodes"
+        noun = f"{self._view.latest.noun}s"
         text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
         self.nodes.show_parts(self._view.names.of(text), "close" if nodes else "chevron_down")
         show_tip(self.nodes, "\n".join(sorted(nodes)))

@@ -145,4 +145,4 @@ class TimelineModel(QAbstractListModel):
     def text_of(self, row: Row) -> str:
         """Return a row as one line of plain text: date and time, sentence, and duration if any."""
         at = date_time_text(row.at_ns, clock_style(self._view.times), digits=3, with_zone=True)
-        return "  ".join(filter(None, (f"by {at}" if row.is_by_then else at, row.text, row.duration)))
+        return "  ".join(filter(None, (at, row.text, row.duration)))

@@ -314,6 +314,7 @@ class TimelinePanel(QWidget):
         if query.filter == EventFilter():
             self.totals = {**page.counts, RowKind.ELECTIONS: page.elections}
         self.page_changed.emit()
+        self._view.elections = page.wins
         self._view.show_periods(page.periods)
         self._show_status()
         if self._is_behind:

@@ -10,7 +10,6 @@ from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, age_text, time_text
-from helios_desktop.core.timeline.hindsight import is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
@@ -114,7 +113,7 @@ class RowDelegate(QStyledItemDelegate):
         view = self._view
         if view.times is TimeStyle.RELATIVE:
             return age_text(view.end_ns - row.at_ns)
-        return ("by " if row.is_by_then else "") + time_text(row.at_ns, view.times)
+        return time_text(row.at_ns, view.times)
 
 
 def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_px: float) -> tuple[str, str]:
@@ -134,7 +133,7 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
 
 
 def _symbol(row: Row) -> str:
-    if row.fault is not None and (row.severity is Severity.CRITICAL or is_loss(row)):
+    if row.fault is not None and (row.severity is Severity.CRITICAL or row.is_loss):
         return "cross"
     if row.is_election:
         return "star"

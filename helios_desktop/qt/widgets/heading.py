@@ -38,7 +38,7 @@ class Heading(QWidget):
         self._symbol = Symbol()
         self.title, self.duration, self.sentence = Text("emphasis", MEDIUM), Text("faint"), Text("dim")
         self.warning = Text("warning")
-        self._shown: tuple[Headline, str, QColor | None] | None = None
+        self._shown: tuple[Headline, str, QColor | None, bool] | None = None
         for label in (self.title, self.sentence, self.warning):
             label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
             label.setFocusPolicy(Qt.FocusPolicy.NoFocus)
@@ -47,29 +47,35 @@ class Heading(QWidget):
         first = hbox(self._symbol, self.title, self.duration, gap=_GAP, grows=self.duration)
         self.setLayout(vbox(first, hbox(self.sentence, self.warning, None), gap=0))
 
-    def display(self, headline: Headline, symbol: str = "", symbol_colour: QColor | None = None) -> None:
+    def display(
+        self, headline: Headline, symbol: str = "", symbol_colour: QColor | None = None, *, prefers_warning: bool = True
+    ) -> None:
         """Show a headline.
 
         Args:
             headline: The texts.
             symbol: A name from `icons.SHAPES`, shown before the headline; "" for none.
             symbol_colour: None for the colour of the text.
+            prefers_warning: If sentence and warning do not both fit, show the warning, and not the sentence.
         """
-        self._shown = headline, symbol, symbol_colour
+        self._shown = headline, symbol, symbol_colour, prefers_warning
         measures, (text, duration, sentence, warning) = measures_for(self.window().width()), headline
         symbol_px = measures.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
         if duration and measure_text(text + duration, px, MEDIUM) > room:
             duration, sentence = "", f"{duration[0].upper()}{duration[1:]}. {sentence}"
+        if warning and measure_text(sentence + warning, measures.title) > self.contentsRect().width() - _GAP:
+            sentence, warning = ("", warning) if prefers_warning else (sentence, "")
         self._symbol.display(symbol, symbol_colour or self.title.palette().windowText().color(), symbol_px)
         self.title.display(text, px)
         self.duration.display(duration, px)
         self.sentence.display(sentence, measures.title)
         self.warning.display(warning, measures.title)
+        self.sentence.setVisible(bool(sentence) or not warning)
         self.warning.setVisible(bool(warning))
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
         """Follow the size of the window."""
         if self._shown is not None:
-            self.display(*self._shown)
+            self.display(*self._shown[:3], prefers_warning=self._shown[3])

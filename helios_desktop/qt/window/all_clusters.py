@@ -344,7 +344,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         opened.shown_config.name,
         environment_of(source),
         state_of(opened)[0],
-        headline_of(state, health, problem, now_ns),
+        headline_of(state, health, problem, now_ns, view.times),
         tuple(cards_of(state, health, now_ns, view.times)),
         _current_commits(source, is_stopped=health.writes is Writes.STOPPED),
     )

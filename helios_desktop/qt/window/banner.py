@@ -253,7 +253,9 @@ class Banner(QFrame):
             if observer.name in names:
                 self._offered_gateway = observer.name
                 step = f"Helios Desktop still connects to {observer.name}."
-                self._show(Health.UNKNOWN, f"{observer.node} is no longer a member.", step, self.drop, self.dismiss)
+                self._show(
+                    Health.UNKNOWN, f"{observer.node} is no longer in the cluster.", step, self.drop, self.dismiss
+                )
                 return True
         return False
 

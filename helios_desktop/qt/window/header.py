@@ -8,18 +8,20 @@ from PySide6.QtWidgets import QFrame, QWidget
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import NO_ANSWER, STALE_AFTER_NS, ClusterState
 from helios_desktop.core.model.formatting import (
+    TimeStyle,
     age_text,
     clock_style,
     count_days,
     date_time_text,
     length_text,
     point_text,
+    row_time_text,
 )
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.sentences import as_sentence, members_text, plural, sorted_names
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
@@ -60,6 +62,7 @@ _MINUTE_NS: Final = 60 * NS
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
+_LOST: Final = "Lost the connection to"
 _WRONG: Final = (Health.DEGRADED, Health.CRITICAL)
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 """The duration of these levels reads "Healthy for 5 m"."""
@@ -137,7 +140,7 @@ class Header(QFrame):
             return
         health, now_ns = view.health, source.now_ns()
         problem = self._problems.update(active_observers(source.state), now_ns)
-        headline = headline_of(source.state, view.latest_health, problem, now_ns)
+        headline = headline_of(source.state, view.latest_health, problem, now_ns, view.times)
         if source.state.is_disconnected:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
         self._now = headline.text
@@ -160,7 +163,10 @@ class Header(QFrame):
         is_plain = health.is_partial or view.missing
         colour = view.theme.healthy if level is Health.HEALTHY else view.theme.band(level).emphasis
         self.heading.display(
-            headline, "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level], colour
+            headline,
+            "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level],
+            colour,
+            prefers_warning=health.level not in _WRONG and level is not Health.CRITICAL,
         )
         if headline != self.headline:
             self.headline = headline
@@ -312,7 +318,11 @@ class Header(QFrame):
 
 
 def headline_of(
-    state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: EpochNs
+    state: ClusterState,
+    health: ClusterHealth,
+    problem: ConnectionProblem | None,
+    now_ns: EpochNs,
+    times: TimeStyle = TimeStyle.LOCAL,
 ) -> Headline:
     """Return the headline of a cluster, with short names.
 
@@ -321,20 +331,51 @@ def headline_of(
         health: The assessment of `state` at `now_ns`.
         problem: The worst connection problem, if any. The sentence names it if the health is unknown.
         now_ns: The time up to which the duration is counted.
+        times: The time format.
     """
     text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:
-        sentence = f"{problem.summary} {health.writes_text}"
-        if not any(observer.connection.phase in RECEIVING for observer in state.observers.values()):
-            # Until it has worked once, the user is still setting it up.
-            rest = ClusterHealth().writes_text if state.members else problem.next_step
-            text, sentence = "Not connected", f"{problem.summary} {rest}"
-            since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
+        text, sentence, since_ns = _about_connections(state, health, problem, now_ns)
+    if health.level is Health.UNKNOWN and shown_level(state, health) is Health.CRITICAL:
+        text = f"No {state.noun} is responding" if text == health.headline else text
+        sentence = _at_last_report(state, times)
     lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
     if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
         lasted = age_text(minutes * _MINUTE_NS)  # seconds would be movement without information
-    duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
+    duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR and not text.startswith(_LOST) else lasted
     if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
         sentence += " Latency is not monitored."
     names = short_names(state.members)
     return Headline(names.shorten(text), duration, names.shorten(sentence), names.shorten(warning_text(state, now_ns)))
+
+
+def _about_connections(
+    state: ClusterState, health: ClusterHealth, problem: ConnectionProblem, now_ns: EpochNs
+) -> tuple[str, str, EpochNs | None]:
+    """Return both lines and the start of the timer, if the health is unknown and a connection has a problem."""
+    observers = active_observers(state)
+    lost = {
+        observer.node: observer.connection.lost_ns or now_ns
+        for observer in observers
+        if observer.node and observer.connection.failure in NO_ANSWER
+    }
+    who = f"all {state.noun}s" if 1 < len(lost) >= len(state.members) else members_text(sorted_names(lost))
+    if not any(observer.connection.phase in RECEIVING for observer in observers):
+        # Until it has worked once, the user is still setting it up.
+        rest = ClusterHealth().writes_text if state.members else problem.next_step
+        since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
+        text = f"{_LOST} {who}" if problem.observer.node in lost else "Not connected"
+        return text, f"{problem.summary} {rest}", since_ns
+    if problem.observer.node in lost and now_ns - max(lost.values()) <= STALE_AFTER_NS:
+        return f"{_LOST} {who}", f"{problem.title}. Waiting for the next reports.", max(lost.values())
+    return health.headline, f"{problem.summary} {health.writes_text}", headline_since_ns(state, health)
+
+
+def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
+    """Return why the cluster was critical when the last report arrived."""
+    reported_ns = max(observer.report.reported_ns for observer in state.observers.values())
+    at = row_time_text(reported_ns, state.now_ns, clock_style(times))
+    outage = next((outage for outage in state.outages[-1:] if outage.ended_ns is None), None)
+    if outage is None:
+        return f"The cluster was critical at the last report, {at}."
+    return as_sentence(f"{outage.past_effect} at the last report, {at}", *outage.observed)

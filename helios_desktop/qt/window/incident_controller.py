@@ -3,9 +3,9 @@
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
-from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.navigator import latest_version
 from helios_desktop.qt.view import ViewContext
@@ -30,7 +30,7 @@ class IncidentController:
     def refresh(self) -> None:
         """Update the description of an ongoing incident, once per second or if the headline changes."""
         view = self._view
-        seen = self._side.is_open("why") and (view.end_ns // NS, view.health.headline)
+        seen = self._side.is_open("why") and (view.end_ns // NS, view.health.headline, len(view.elections))
         if seen != self._refreshed:
             self._refreshed = seen
             self._update()
@@ -50,7 +50,9 @@ class IncidentController:
         if incident is None:
             return None
         state = replace(source.state, open_incidents=view.navigator.open_incidents)
-        return describe_incident(latest_version(incident, source), state, clock_style(view.times), last_ns)
+        return describe_incident(
+            latest_version(incident, source), state, clock_style(view.times), last_ns, view.elections
+        )
 
     def _update(self) -> None:
         self._view.show_description(self._description())

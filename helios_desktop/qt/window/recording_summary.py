@@ -7,8 +7,8 @@ from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text
-from helios_desktop.core.model.incident import NOTICEABLE_S, Incident
-from helios_desktop.core.model.sentences import as_sentence, names_text
+from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, Incident
+from helios_desktop.core.model.sentences import as_sentence, capitalized, names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.hindsight import doubts
 from helios_desktop.core.timeline.row import RowKind
@@ -72,7 +72,7 @@ def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: 
 def _worst(incidents: Sequence[Incident]) -> tuple[str, str, str]:
     """Return a headline, the length of the outages, and the worst incident; "" for what is missing."""
     worst = max(incidents, key=lambda known: (known.severity, known.active_ns - known.since_ns), default=None)
-    outages = [outage for incident in incidents for outage in incident.outages if outage.is_certain]
+    outages = [outage for incident in incidents for outage in incident.outages if outage.is_harmful]
     if worst is None or (worst.severity < Severity.WARNING and not outages):
         return "", "", ""
     title = as_sentence(worst.title.past, *worst.nodes).removesuffix(".")
@@ -80,4 +80,10 @@ def _worst(incidents: Sequence[Incident]) -> tuple[str, str, str]:
     if total_ns < NOTICEABLE_S * NS or (worst.severity is Severity.CRITICAL and not worst.outages):
         return title, "", title
     times = "once" if len(outages) == 1 else count_text(len(outages), "time")
-    return f"Writes were stopped {times}", f"for at least {duration_text(total_ns)}, ", title
+    # The sum is only as certain as its most doubtful part.
+    doubtful = max(outages, key=lambda outage: list(Certainty).index(outage.certainty))
+    return (
+        f"{capitalized(doubtful.past_effect, *doubtful.observed)} {times}",
+        f"for at least {duration_text(total_ns)}, ",
+        title,
+    )

@@ -79,8 +79,7 @@ class SidePanel(QFrame):
         if not self.isHidden() and isinstance(page, Page):
             page.refresh()
             show_text(self.title, page.title)
-            weight = QFont.Weight.Normal if self.is_open("why") else QFont.Weight.DemiBold  # a whole sentence
-            self.title.setFont(ui_font(measures_for(self.window().width()).title, weight))
+            self.title.setFont(ui_font(measures_for(self.window().width()).title, QFont.Weight.DemiBold))
 
     def fit_to_window(self, width: int) -> None:
         """Give the panel the width that the user selected, as far as a window of `width` pixels has room."""

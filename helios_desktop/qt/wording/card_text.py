@@ -130,10 +130,15 @@ def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
         if span.role is None:
             break
         if span.reachability in LOST:
-            return Role.UNKNOWN, f"was {span.reachability.value}"
+            return Role.UNKNOWN, f"was {'not responding' if _was_silent(member, state) else span.reachability.value}"
         if span.role is not Role.UNKNOWN:
             return span.role, f"was {span.role.value}"
     return Role.UNKNOWN, "Unknown"
+
+
+def _was_silent(member: MemberHealth, state: ClusterState) -> bool:
+    spans = (span for incident in state.open_incidents for span in incident.spans)
+    return any(span.is_lasting and (span.cause, span.node) == ("silent", member.id) for span in spans)
 
 
 def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:

@@ -6,6 +6,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from helios_desktop.core.cluster.headline import unresolved_alarm
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import NOT_CONNECTED, STALE_AFTER_NS, ClusterState, ObserverState
@@ -338,6 +339,11 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
         return summary if self.is_shared else f"{observer_title(self.observer)}: {summary}"
 
     @property
+    def title(self) -> str:
+        """The first words of the summary, such as `Connection refused`."""
+        return explain(self.cause, "", self.observer.server, self.diagnosis).summary.partition(":")[0].rstrip(".")
+
+    @property
     def next_step(self) -> str:
         """What to do about it; "" for nothing."""
         return explain(self.cause, self.detail, self.observer.server, self.diagnosis).next_step
@@ -409,6 +415,8 @@ def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
         return Health.HEALTHY if health.is_partial else health.level
     watched = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
     is_on = off_since_ns(state, Topic.STATUS) is None
+    if is_on and health is state.health and unresolved_alarm(state) is not None:
+        return Health.CRITICAL
     failing = (
         observer.connection.lost_ns
         or observer.has_error_for_status(state.now_ns)
@@ -422,10 +430,11 @@ def warning_text(state: ClusterState, now_ns: int) -> str:
     """Return a sentence about a large rise in latency while it lasts, and one about a server's latest error; or ""."""
     observers = state.observers.values()
     rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
+    lost = {node for node, member in state.health.members.items() if member.is_lost}  # their cards have the error
     errors = [
         (error.at_ns, f"{observer_title(observer)} reported an error: {error.value.removesuffix('.')}.")
         for observer in observers
-        if (error := observer.error) is not None
+        if (error := observer.error) is not None and observer.node not in lost
         # If it took the place of a status, the next status begins a new steady period.
         if observer.has_error_for_status(now_ns)
         or error.at_ns > max(now_ns - 60 * NS, observer.freshness.steady_ns or 0)

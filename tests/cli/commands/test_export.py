@@ -9,6 +9,7 @@ from contextlib import closing
 from datetime import UTC
 from pathlib import Path
 
+import click
 import pytest
 
 from helios_desktop.cli.commands.export import ExportOptions, export
@@ -19,9 +20,10 @@ from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.copying import copy_gaps
 from helios_desktop.core.journal.writer import RecordingGap
-from helios_desktop.core.model.formatting import date_time_text
+from helios_desktop.core.model.formatting import date_time_text, time_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from tests.support import command_line
 from tests.support.files import names_in
 from tests.support.journals import NS, START_NS, scenario, write_journal
 from tests.support.scripted_monitor import STATUS, cluster_of, phase
@@ -66,7 +68,7 @@ async def test_live_export_contains_the_received_messages(
     assert names_in(tmp_path) == ["out"]
     if not file_format.is_json:
         return
-    meta = json.loads(text.splitlines()[0])
+    meta = json.loads(text)[0] if file_format is Format.JSON else json.loads(text.splitlines()[0])
     assert (meta["cluster"], meta["complete"]) == ("Test", True)
     if file_format.has_rows:
         assert meta["by_type"]["status"] == 1
@@ -183,3 +185,39 @@ async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path
         assert "</html>" in path.read_text("utf-8")
         assert f"saved the report to {path}" in err.getvalue()
         path.unlink()
+
+
+async def test_dash_prints_the_export(recording: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    await command_line.run(["export", str(recording), "--format", "csv", "--out", "-"])
+    header, *rows = capsys.readouterr().out.splitlines()
+    assert (header.split(",")[0], header.split(",")[-1]) == ("time", "end")
+    assert any("became leader" in row for row in rows)
+
+
+async def test_json_is_one_document_with_the_rows_of_jsonl(recording: Path, tmp_path: Path) -> None:
+    await command_line.run(["export", str(recording), "--out", str(tmp_path / "x.json")])
+    await command_line.run(["export", str(recording), "--format", "jsonl", "--out", str(tmp_path / "x.txt")])
+    _meta, *rows = map(json.loads, (tmp_path / "x.txt").read_text("utf-8").splitlines())
+    assert json.loads((tmp_path / "x.json").read_text("utf-8"))[1:] == rows != []
+
+
+async def test_unknown_suffix_is_an_error_that_names_the_formats(recording: Path, tmp_path: Path) -> None:
+    with pytest.raises(click.UsageError, match=r"“\.xlsx” is not a format of the export: use .*\.csv"):
+        await command_line.run(["export", str(recording), "--out", str(tmp_path / "x.xlsx")])
+
+
+async def test_zone_of_a_time_of_day_is_named(recording: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    at = time_text(START_NS + 10 * NS, UTC)
+    await command_line.run(["export", str(recording), "--since", at, "--utc", "--out", "-"])
+    assert f"reading {at} as UTC" in capsys.readouterr().err
+
+
+async def test_mistyped_name_is_not_taken_for_an_address() -> None:
+    with pytest.raises(CommandError, match="No saved cluster named “prdo”"):
+        await command_line.run(["export", "prdo", "--since", "1h", "--out", "-"])
+
+
+def test_help_is_short_and_begins_with_examples(recording: Path) -> None:
+    text = command_line.parse(["export", str(recording), "--out", "-"]).get_help()
+    assert text.index("Examples:") < text.index("--format FORMAT") < text.index("--log-level")
+    assert len(text.splitlines()) <= 55

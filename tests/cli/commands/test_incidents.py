@@ -58,7 +58,7 @@ async def test_recording_has_one_line_per_incident(observations: list[Observatio
     first, second = await show(path)
     assert " ! node2 was " in first
     assert " for 2" in first
-    assert " ! node3 was stopped; not resolved after 20.0 s" in second
+    assert " ! node3 was down; not resolved after 20.0 s" in second
 
 
 async def test_json_has_cause_times_and_duration(observations: list[Observation], tmp_path: Path) -> None:
@@ -162,9 +162,9 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
     async with in_background(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False), "incidents"):
         await monitor.has_played.wait()
     begun, over, second = out.getvalue().splitlines()
-    assert "node2 is stopped" in begun
+    assert "node2 is down" in begun
     assert "node2 was " in over
-    assert "node3 is stopped" in second
+    assert "node3 is down" in second
     assert begun[:23] < over[:23] < second[:23]
     assert "watching for incidents until Ctrl-C" in err.getvalue()
 

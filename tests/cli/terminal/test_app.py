@@ -70,7 +70,7 @@ async def test_pause_freezes_the_view_and_says_so() -> None:
         view.repaint()
         now, *rest = shown(view).splitlines()
         assert rest == paused.splitlines()[1:]
-        assert now.strip() == "Now: ip-10-0-13-87 is probably stopped"
+        assert now.strip() == "Now: ip-10-0-13-87 is probably down"
         await pilot.press("p")
         assert "Unreachable" in shown(view)
 

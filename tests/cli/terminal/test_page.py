@@ -65,7 +65,7 @@ def test_killed_leader_keeps_its_place_without_its_old_values() -> None:
     rows = text.splitlines()
     members = rows[rows.index(row_of(text, "NAME")) + 1 :][:3]
     assert members == sorted(members, key=lambda row: row.split()[2])
-    assert any(re.match(r"│ ✕ ip-\S+ +Unreachable +(Probably s|S)topped since [\d:]+ +│", row) for row in members)
+    assert any(re.match(r"│ ✕ ip-\S+ +Unreachable +(Probably d|D)own since [\d:]+ +│", row) for row in members)
 
 
 def test_events_are_the_rows_of_the_timeline() -> None:

@@ -17,7 +17,7 @@ async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypa
     run_async = TerminalView.run_async
 
     async def press_keys(pilot: Any) -> None:
-        for key in ("home", "enter"):
+        for key in ("home", "enter", "end"):
             await pilot.press(key)
             screens.append(shown(pilot.app))
         await pilot.press("q")
@@ -28,9 +28,9 @@ async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypa
     monkeypatch.setattr(TerminalView, "run_async", run_headless)
     path = as_recording([REAL / "stops.tar.xz"], tmp_path, lambda _done: None)
     assert await show_recording_view(path) == 0
-    overview, why = screens
+    overview, why, evidence = screens
     assert "1 incident" in overview
-    assert "There was no leader for 12.2 to 12.6" in overview
-    assert "cp1, cp2 and cp3 were stopped" in why
+    assert "There was no leader for 12 to 13" in overview
+    assert "cp1, cp2 and cp3 were down" in why
     assert not any(word in overview for word in ("Live", "Pause", "Commits", "NOW"))
-    assert ".log:" in why
+    assert ".log:" in evidence

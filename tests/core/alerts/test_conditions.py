@@ -175,7 +175,7 @@ def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
     cluster.driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
     cluster.wait(20, "node2", 2, but=("node1",))
     (begun,) = cluster.changed
-    assert begun.text.startswith("node1 is stopped; node2 took over; writes may have paused for up to ")
+    assert begun.text.startswith("node1 is down; node2 took over; writes may have paused for up to ")
     assert (begun.severity, begun.until_ns) == (Severity.WARNING, None)
     cluster.wait(40, "node2", 2)
     begun, over = cluster.changed
@@ -225,7 +225,7 @@ def test_lost_quorum_is_one_critical_alert() -> None:
     first, *_second_loss, second = cluster.changed
     assert (first.subject, first.severity) == ("health", Severity.WARNING)
     assert (second.subject, second.severity) == ("health", Severity.CRITICAL)
-    assert second.text == "Writes are stopped: node2 and node3 are stopped."
+    assert second.text == "Writes are stopped: node2 and node3 are down."
 
 
 def test_leadership_transfer_is_no_alert() -> None:

@@ -33,7 +33,7 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
     driver.wait(1)
     condition = found(driver)["incident"]
     assert (condition.subject, condition.severity) == ("health", Severity.WARNING)
-    assert condition.text == "node3 is stopped. The cluster has a leader, and seems idle."
+    assert condition.text == "node3 is down. The cluster has a leader, and seems idle."
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 
 
@@ -46,7 +46,7 @@ def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(20)
-    assert found(driver)["incident"].text == "node3 is stopped. It is unknown whether writes work."
+    assert found(driver)["incident"].text == "node3 is down. It is unknown whether writes work."
 
 
 def test_election_that_fails_says_once_that_writes_are_stopped() -> None:
@@ -65,7 +65,7 @@ def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
     driver.wait(20)
     conditions = find_conditions(driver.state).conditions
     assert {condition.kind for condition in conditions} == {"incident"}
-    assert conditions[-1].text == "Writes are stopped: node1, node2 and node3 are stopped."
+    assert conditions[-1].text == "Writes are stopped: node1, node2 and node3 are down."
     assert conditions[-1].severity is Severity.CRITICAL
 
 

@@ -56,7 +56,7 @@ async def test_each_incident_has_its_own_id_which_its_end_repeats(chat: Chat) ->
         bodies = await delivered(cluster, chat)
     assert statuses(bodies) == ["active", "resolved"] * 2
     first, first_end, second, second_end = bodies
-    assert first["summary"].startswith("node3 is stopped.")
+    assert first["summary"].startswith("node3 is down.")
     assert (first["id"], first["since"]) == (first_end["id"], first_end["since"])
     assert first["id"] != second["id"] == second_end["id"]
 
@@ -141,7 +141,7 @@ async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_pat
         cluster.run(40)
         (resolved,) = await delivered(cluster, chat)
     assert resolved["id"] == active["id"]
-    assert resolved["summary"].startswith("node3 was stopped")
+    assert resolved["summary"].startswith("node3 was down")
 
 
 async def test_alert_of_an_earlier_run_does_not_end_while_nothing_is_known(chat: Chat, tmp_path: Path) -> None:
@@ -307,7 +307,7 @@ async def test_member_that_is_back_is_no_new_alert_if_another_gateway_sent_the_e
         cluster.run(5)
         await delivered(cluster, chat)
         ((key, entry),) = cluster.notifier.shared_log.items()
-        cluster.notifier.merge({key: notification_log.ended(entry, "node3 was stopped.", cluster.now_ns)})
+        cluster.notifier.merge({key: notification_log.ended(entry, "node3 was down.", cluster.now_ns)})
         cluster.run(30)
         assert statuses(await delivered(cluster, chat)) == ["resolved"]
 

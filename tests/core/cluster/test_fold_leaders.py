@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, three_live, types
 
-NO_LEADER = "no observed member has a leader"
+NO_LEADER = "no watched node has a leader"
 
 
 def test_three_reports_are_merged_with_one_leader_event() -> None:

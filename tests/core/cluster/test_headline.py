@@ -24,7 +24,7 @@ def test_silent_majority_is_counted_once_and_hides_no_other_problem() -> None:
         driver.beat(but=THREE[1:])
         driver.status("stray", "Leader", leader="stray", members=("stray",))
     assert driver.state.health.text.startswith(
-        "2 of 3 nodes do not respond. Another cluster responds at stray. Writes are probably stopped"
+        "2 of 3 nodes are not responding. Another cluster responds at stray. Writes are probably stopped"
     )
 
 
@@ -35,7 +35,7 @@ def test_gateway_whose_login_was_once_refused_does_not_respond_when_it_falls_sil
     for period in range(6):
         driver.beat(commit=100 + period, but=THREE[2:] if period > 1 else ())
         driver.wait(5)
-    assert (driver.state.health.headline, driver.state.health.tolerance) == ("node3 does not respond", None)
+    assert (driver.state.health.headline, driver.state.health.tolerance) == ("node3 is not responding", None)
 
 
 @pytest.mark.parametrize(("failed_s", "gone_s"), [(2, 2), (12, 5)])

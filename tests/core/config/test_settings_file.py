@@ -66,19 +66,19 @@ def test_a_missing_file_has_default_settings(tmp_path: Path) -> None:
 
 def test_a_file_edited_by_hand_is_read(tmp_path: Path) -> None:
     settings, mistakes = write(tmp_path, BY_HAND).read()
-    assert (settings.window.theme, settings.window.times, settings.recording.keep_days) == ("dark", "utc", 90)
+    assert (settings.window.theme, settings.window.times, settings.recording.keep_days) == ("dark", "local", 90)
     assert not mistakes
 
 
 def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
     file = write(tmp_path, BY_HAND)
-    file.put(("window", "times"), "local")
+    file.put(("window", "times"), "utc")
     file.put(("recording", "keep_days"), 30)
     assert file.path.read_text("utf-8") == BY_HAND.replace("90", "30").replace(
-        "it is dark there\n", 'it is dark there\ntimes = "local"\n'
+        "it is dark there\n", 'it is dark there\ntimes = "utc"\n'
     )
     file.put(("window", "theme"), "system")
-    file.put(("window", "times"), "utc")
+    file.put(("window", "times"), "local")
     file.put(("recording", "keep_days"), 7)
     lines = file.path.read_text("utf-8").splitlines()
     kept = ["# For the wall.", "[window]   # the one in the corridor", "# it is dark there", "", "# Much disk here."]
@@ -139,7 +139,7 @@ def test_keys_below_an_invalid_header_are_ignored() -> None:
 def test_a_file_with_a_syntax_error_is_not_changed(tmp_path: Path) -> None:
     file = write(tmp_path, "[window]\ntheme = dark\n")
     with pytest.raises(SettingsError, match="line 2: Invalid value"):
-        file.put(("window", "times"), "local")
+        file.put(("window", "times"), "utc")
     assert file.path.read_text("utf-8") == "[window]\ntheme = dark\n"
 
 
@@ -222,7 +222,7 @@ def test_choices_keep_their_order() -> None:
 def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
     changes: list[tuple[tuple[str, ...], object]] = [
         (("window", "theme"), "dark"),
-        (("window", "times"), "local"),
+        (("window", "times"), "utc"),
         (("window", "reopen"), False),
         (("recording", "keep_days"), 90),
     ]
@@ -230,7 +230,7 @@ def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
         list(programs.map(lambda change: SettingsFile(tmp_path).put(*change), changes))
     settings, mistakes = SettingsFile(tmp_path).read()
     assert not mistakes
-    assert (settings.window.theme, settings.window.times) == ("dark", "local")
+    assert (settings.window.theme, settings.window.times) == ("dark", "utc")
     assert (settings.window.reopen, settings.recording.keep_days) == (False, 90)
 
 

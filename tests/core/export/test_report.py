@@ -33,7 +33,7 @@ from tests.support.reports import Element, record, record_with_a_hole, report, s
 from tests.support.timelines import rows_of
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
-SECTIONS = ["Impact on writes", "Timeline", "Evidence", "What to do"]
+SECTIONS = ["What happened", "Impact on writes", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
 
 
@@ -65,12 +65,12 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert headings(page) == SECTIONS + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "node-1 was probably stopped for 26 s"
+    assert page.one("h1").text == "node-1 was probably down for 26 s"
     assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. Resolved."
-    why = "The process of the leader probably ended, or its machine went down. The other members elected a new leader."
+    why = "The process of the leader probably ended, or its machine went down."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
-    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding"
+    assert sentences(page)[1] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
     assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
@@ -79,14 +79,13 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
     assert "leader, term 2, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
-    assert "probably stopped, 08:00:06.202 to 08:00:26.743, 20.5\xa0s" in lanes(page)
+    assert "probably down, 08:00:06.202 to 08:00:26.743, 20.5\xa0s" in lanes(page)
     assert lanes(page)[-2:] == [
         "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s",
-        "node-1, the leader, was probably stopped.",
+        "node-1, the leader, was probably down.",
     ]
     chart = page.one("div", class_="chart")
     assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3", "Faults"]
-    assert len(chart.all("span", class_="number")) == len(section(page, "Timeline").all("li")) == 3
     _term, commits = chart.all("div", class_="graph")
     assert not commits.all("div", class_="stop"), "the pause is only possible"
     assert {bar.attributes["title"] for bar in commits.all("div", class_="hatch")} <= {"no data"}
@@ -174,7 +173,7 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
     path = record(tmp_path / "two.helios", seen, again)
     page = report(path)
     assert page.one("h1").text == "Writes were slow"
-    title = re.compile("n3 had a slow disk.* n1 was stopped")
+    title = re.compile("n3 had a slow disk.* n1 was down")
     assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
         (first,) = state_at_time(reader, run.truth.zero_ns + 30 * NS).open_incidents
@@ -186,17 +185,17 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
 
 def test_time_zone(stopped: Path) -> None:
     page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
-    assert section(page, "Timeline").all("time")[0].text == "13:30:01"
+    assert section(page, "What happened").all("time")[1].text == "13:30:01"
     assert page.one("p", class_="top").text.endswith("13:30:00 to 13:30:36 UTC+05:30")
-    assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
+    assert page.all("time")[1].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
 
 
 def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     page = report(stopped, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
     assert page.one("header").classes() == {"degraded"}
-    assert page.one("h1").text.startswith("node-1 is probably stopped")
+    assert page.one("h1").text.startswith("node-1 is probably down")
     assert "Not resolved." in page.one("header").text
-    assert "probably stopped, 08:00:10.000 to 08:00:20.000, 10.0\xa0s" in lanes(page)
+    assert "probably down, 08:00:10.000 to 08:00:20.000, 10.0\xa0s" in lanes(page)
 
 
 @pytest.mark.slow
@@ -402,6 +401,6 @@ def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path:
     later.run(8)
     again = [replace(seen, received_ns=seen.received_ns + 600 * NS) for seen in later.observations]
     page = report(record(tmp_path / "two.helios", cluster.observations, again), about=cluster.incidents[0].key)
-    assert page.one("h1").text.startswith("b was stopped")
+    assert page.one("h1").text.startswith("b was down")
     assert page.one("header").classes() == set(), "this one is over"
-    assert [line.split()[1] for line in sentences(page) if "stopped" in line] == ["c"]
+    assert [line.split()[1] for line in sentences(page) if "down" in line] == ["b", "c"]

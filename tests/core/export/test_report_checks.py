@@ -124,9 +124,9 @@ def said(found: Checked, topic: str) -> str:
 def test_members_are_cleared_only_for_the_time_in_which_they_were_seen() -> None:
     seen_s = {"a": 105, "b": 120, "c": 130}
     roles = {name: (RoleSpan(Role.FOLLOWER, 1, at_s * NS, Reachability.REACHABLE),) for name, at_s in seen_s.items()}
-    assert said(checked(replace(STATE, role_spans=roles)), "Members") == (
+    assert said(checked(replace(STATE, role_spans=roles)), "Nodes") == (
         "a took part throughout. For up to 30 s, it is unknown whether b and c took part. "
-        "It is unknown whether d took part. Only the other members reported on a, b and c."
+        "It is unknown whether d took part. Only the others reported on a, b and c."
     )
 
 

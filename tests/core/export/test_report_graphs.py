@@ -195,7 +195,7 @@ def test_lane_of_faults_ends_with_the_chart_and_an_outage_is_not_hatched() -> No
     rows = [fault("stopped", "a", -9, -1), fault("stopped", "b", 60, 120), fault("slow_replication", "c", 450, None)]
     drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None, rows)
     bars = [(bar.kind, bar.x, bar.width, bar.text) for bar in dict(drawn.lanes)["Faults"]]
-    assert bars == [("lost", 10, 10, "b stopped"), ("affected", 75, 25, "c slow")]
+    assert bars == [("lost", 10, 10, "b down"), ("affected", 75, 25, "c slow")]
     assert [(bar.kind, bar.x, bar.width) for bar in drawn.shades] == [("stop", 10, 5)]
 
 

@@ -61,7 +61,7 @@ def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
     outage = Outage((ns(100), ns(101)), ns(END_S), certainty=Certainty.LOCAL)
     found = summary_of(incident("unreachable", "node2", 100, outages=(outage,)))
     title, reason = headline(found)
-    assert title == f"The observed members could not write for {outage.text}"
+    assert title == f"The watched part of the cluster could not write for {outage.text}"
     assert reason.endswith("At the end of this report, it was not resolved.")
 
 

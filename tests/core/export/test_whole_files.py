@@ -1,6 +1,8 @@
 """Each format and the report, compared whole. After an intended change, copy the new file, and read the difference."""
 
+import os
 import re
+import shutil
 from datetime import timedelta, timezone
 from pathlib import Path
 
@@ -69,6 +71,8 @@ def night(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def assert_is_expected(path: Path) -> None:
     text = path.read_bytes().decode().replace(program_version(), "VERSION")
     path.write_bytes(re.sub(r"(?s)(?<=<style>).*?(?=</style>)|(?<=VERSION on )[^<\n]*", "…", text).encode())
+    if os.environ.get("HELIOS_NEW_SCENES"):
+        shutil.copy(path, EXPECTED)
     assert path.read_text("utf-8") == (EXPECTED / path.name).read_text("utf-8"), f"the new file is {path}"
 
 

@@ -1,5 +1,7 @@
 """Red is for a proved or probable outage. Time without a connection is hatched."""
 
+import pytest
+
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.periods import Period
@@ -27,13 +29,28 @@ def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
     assert band.text == outage.phrase
 
 
-def test_only_the_certain_part_of_an_outage_of_the_whole_cluster_is_proved() -> None:
-    outages = Outage((8, 11), 14, 17), Outage((20, 21), 25, 26, certainty=Certainty.LOCAL), Outage((30, 31), 33)
-    assert [(*band[:2], band.proved_ns) for band in bands_of(ClusterState(now_ns=40, outages=outages))] == [
-        (8, 17, (11, 14)),
-        (20, 26, None),
-        (30, 40, (31, 33)),
-    ]
+@pytest.mark.parametrize(
+    ("certainty", "lasted_s", "ended_s", "may_be_over", "red_until_s"),
+    [
+        (Certainty.PROVED, 14, 17, False, 14),
+        (Certainty.PROVED, 14, None, False, 14),
+        (Certainty.LOCAL, 18, 22, False, None),
+        (Certainty.LOCAL, 19, 22, False, 19),
+        (Certainty.PROBABLE, 14, 17, False, 14),
+        (Certainty.PROBABLE, 11, 17, False, None),
+        (Certainty.PROBABLE, 11, None, False, 40),
+        (Certainty.PROBABLE, 14, None, True, 14),
+    ],
+)
+def test_only_the_certain_part_of_a_harmful_outage_is_red(
+    certainty: Certainty, lasted_s: int, ended_s: int | None, may_be_over: bool, red_until_s: int | None
+) -> None:
+    outage = Outage(
+        (8 * NS, 11 * NS), lasted_s * NS, ended_s and ended_s * NS, certainty=certainty, may_be_over=may_be_over
+    )
+    (band,) = bands([Period(0, 40 * NS, ClusterState(outages=(outage,)), {}, ())], 0, 41 * NS)
+    assert ("probably" in band.text) is (outage.is_probable and red_until_s is not None)
+    assert band == (8 * NS, (ended_s or 40) * NS, outage, red_until_s and (11 * NS, red_until_s * NS))
 
 
 def test_lost_connection_is_a_band_also_after_it_is_back() -> None:
@@ -74,21 +91,8 @@ def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -
     every = [Band(since * NS, until * NS) for since, until in ((10, 15), (30, 50), (60, 90), (140, 150), (180, 190))]
     assert sorted(bands(periods, 0, 200 * NS)) == every
     assert sorted(bands(periods, 40 * NS, 140 * NS)) == every[1:3]
-    outage = Outage((1, 2), 30, 31)
+    outage = Outage((1, 2), NS, NS)
     assert bands([Period(10, 20, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(10, 20, outage, (10, 20))]
-
-
-def test_probable_outage_is_red_unless_it_may_have_taken_no_time() -> None:
-    times = ((8, 11), 14, 17), ((20, 21), 21, 26), ((30, 31), 31, None)
-    outages = tuple(Outage(began, lasted, ended, certainty=Certainty.PROBABLE) for began, lasted, ended in times)
-    found = bands_of(ClusterState(now_ns=40, outages=outages))
-    assert [band.proved_ns for band in found] == [(11, 14), None, (31, 40)]
-    assert found[-1].text == "writes probably stopped"
-
-
-def test_probable_outage_that_may_be_over_is_red_only_as_far_as_it_was_seen() -> None:
-    outage = Outage((8, 11), 14, certainty=Certainty.PROBABLE, may_be_over=True)
-    assert bands_of(ClusterState(now_ns=40, outages=(outage,))) == [Band(8, 40, outage, (11, 14))]
 
 
 def test_period_with_only_the_uncertain_end_of_an_outage_has_no_red() -> None:

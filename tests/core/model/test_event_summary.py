@@ -111,10 +111,14 @@ def test_summary_of_messages(text: str, expected: str) -> None:
         (
             "status_timeout",
             NodeReach("node3", "no status for 11\xa0s"),
-            "node3 stopped reporting: no status for 11\xa0s",
+            "node3 is not responding: no status for 11\xa0s",
         ),
         ("status_resumed", NodeReach("node3", "a status arrived"), "node3 is reporting again: a status arrived"),
-        ("node_restarted", NodeRestarted("node3", 3_600 * NS, 2 * NS), "node3 restarted: up 2\xa0s, before 1\xa0h"),
+        (
+            "node_restarted",
+            NodeRestarted("node3", 3_600 * NS, 2 * NS),
+            "node3 restarted: up 2\xa0s, before at least 1\xa0h",
+        ),
     ],
 )
 def test_summary_of_inferred_events(event_type: str, body: Fact, expected: str) -> None:

@@ -9,12 +9,12 @@ import pytest
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import StoredFact, restore_fact
 from helios_desktop.core.model.incident import Certainty, Incident, Outage
 from helios_desktop.core.model.observation import tick
+from helios_desktop.core.timeline.description import describe_incident
 from tests.support.fold_driver import NS, three_live
 
 OLD: Final = {

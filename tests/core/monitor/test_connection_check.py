@@ -114,7 +114,7 @@ async def test_own_gateway_is_recognised() -> None:
     async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
     assert outcomes(results) == ".s......"
-    assert "Recorder or demo server" in results[CheckStep.DIALECT].text
+    assert "and numbered" in results[CheckStep.DIALECT].text
 
 
 async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -103,13 +103,13 @@ async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() 
 async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_be_deleted() -> None:
     cluster = PolledCluster()
     assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
-    assert cluster.state.health.headline == "Data differs between members"
-    assert cluster.texts == ["data differs between members"]
+    assert cluster.state.health.headline == "Data differs within the cluster"
+    assert cluster.texts == ["data differs within the cluster"]
     assert [incident.main.detail for incident in cluster.state.open_incidents] == ["a / b at revision 10"]
     cluster.fail("b:1", Cause.TIMEOUT)
     cluster.connect("b:1")
     cluster.run(10)
-    assert cluster.state.health.headline == "Data differs between members"
+    assert cluster.state.health.headline == "Data differs within the cluster"
     # A member that is replaced has other data afterwards.
     cluster.respond("b:1", METRICS, Scrape(5, {}, has_restarted=True))
     cluster.run(10)

@@ -115,14 +115,14 @@ def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
             next_morning(peers=["node2", "node4"]),
             ["node3 was removed from the cluster (by this time)", "node4 was added to the cluster (by this time)"],
         ),
-        (next_morning("2h"), ["node1 restarted 2 h earlier, after an uptime of 2 d 18 h"]),
+        (next_morning("2h"), ["node1 restarted 2 h earlier, after an uptime of at least 2 d 18 h"]),
         (
             next_morning(term=2, commit_index=5_000, last_applied=5_000),
             ["This may be another cluster, or a restored one: the term fell from 5 to 2."],
         ),
         (
             next_morning(node_id="a1", leader="a1", peers=["a2"], term=9),
-            ["This may be another cluster: it has a1 and a2, and no known member."],
+            ["This may be another cluster: it has a1 and a2, all of them unknown."],
         ),
         (
             next_morning(term=2, commit_index=9, last_applied=9),

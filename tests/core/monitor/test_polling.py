@@ -124,7 +124,7 @@ def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
         driver.wait(5)
         driver.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     # Over REST, our own gateway uses the error message of a gateway without Raft.
-    driver.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is stopped", 503)
+    driver.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is down", 503)
     assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
 
 

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.timestamps import NS
@@ -18,7 +20,8 @@ def period(row_type: str, since_s: int, until_s: int | None, kind: RowKind = Row
 def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: Any) -> Row:
     incident = incident_of(cause, [node], since_s * NS, until_s and until_s * NS, **fields)
     main = incident.main
-    return period("fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=main.severity)
+    row = period("fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=main.severity)
+    return replace(row, is_loss=cause in {"stopped", "frozen"})
 
 
 def outage(since_s: int, until_s: int, **fields: Any) -> Row:

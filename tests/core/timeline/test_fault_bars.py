@@ -24,13 +24,13 @@ def test_faults_that_touch_share_a_bar() -> None:
 @pytest.mark.parametrize(
     ("rows", "label", "is_critical"),
     [
-        ([fault("stopped", "a", 1, 9, severity=Severity.NOTICE)], "a stopped", True),
+        ([fault("stopped", "a", 1, 9, severity=Severity.NOTICE)], "a down", True),
         ([fault("frozen", "a", 1, 9, is_probable=True)], "a probably frozen", True),
         ([fault("slow_replication", "a", 1, 9)], "a slow", False),
-        ([fault("slow_replication", "a", 1, 3), fault("stopped", "a", 2, 9)], "a stopped", True),
+        ([fault("slow_replication", "a", 1, 3), fault("stopped", "a", 2, 9)], "a down", True),
         ([fault("novelty", "a", 1, 9)], "a novelty", False),
         ([fault("novelty", "", 1, 9)], "novelty", False),
-        ([fault("no_leader", "", 1, 9, severity=Severity.CRITICAL), fault("stopped", "a", 2, 3)], "a stopped", True),
+        ([fault("no_leader", "", 1, 9, severity=Severity.CRITICAL), fault("stopped", "a", 2, 3)], "a down", True),
         ([fault("stopped", node, 1, 9) for node in "abc"], "a, b, c", True),
         ([fault("stopped", node, 1, 9) for node in "abcd"], "4 nodes", True),
         ([outage(3, 9)], "no writes", True),

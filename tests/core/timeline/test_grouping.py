@@ -12,7 +12,7 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
-from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, unbundled
+from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from tests.core.timeline.periods import outage, period
 from tests.support.fold_driver import FoldDriver, three_live
@@ -96,7 +96,7 @@ def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> 
     assert texts(RowKind.OTHER, has_older=True) == ["a (at least 3 times until 00:02:30)"]
     assert texts(RowKind.ERRORS, has_older=True) == ["a (3 times until 00:02:30)"]
     assert texts(RowKind.OTHER, NS) == ["a", "a", "a"]
-    assert texts(RowKind.ELECTIONS) == ["a", "a (and 1 other change of role until 00:01:50)"]
+    assert texts(RowKind.ELECTIONS) == ["a", "a (the last of 2 changes of role until 00:01:50)"]
     assert group_repeats([], UTC, has_older=True) == []
 
 
@@ -154,3 +154,10 @@ def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int)
     groups = [group for group in group_repeats(timeline.newest(query, 20), UTC) if group.row.type != "start"]
     assert [len(unbundled(group.rows)) for group in groups] == [count] * 6
     assert all(f" {count} times" in plain_numbers(group.row.text) for group in groups)
+
+
+def test_outages_and_new_leaders_are_the_last_rows_to_be_dropped() -> None:
+    lesser = [period(f"fault {second}", second, second + 1, RowKind.FAULTS) for second in range(0, 600, 100)]
+    won = Row(key="won", at_ns=800 * NS, kind=RowKind.ELECTIONS, type="leader_change", subject="a", is_new_leader=True)
+    kept = most_important(group_repeats([*lesser, won, outage(900, 950)], UTC), 2)
+    assert [group.row.type for group in kept] == ["leader_change", "outage"]

@@ -13,7 +13,7 @@ from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Certainty, Span
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Capabilities
-from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight, is_loss
+from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight
 from helios_desktop.core.timeline.row import Row, RowKind
 from tests.core.timeline.periods import fault, outage, period
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, three_live
@@ -44,8 +44,8 @@ def told(*rows: Row, driver: FoldDriver | None = None, latest: ClusterState | No
     [
         (fault("stopped", "node2", NOW + 1, None), Health.HEALTHY, HEALTHY, CALM),
         (fault("stopped", "node2", NOW - 9, NOW - 1), Health.HEALTHY, HEALTHY, CALM),
-        (fault("stopped", "node2", NOW, NOW + 9), Health.DEGRADED, "node2 was stopped", f"{LED} Writes worked."),
-        (fault("stopped", "node1", *AROUND), Health.DEGRADED, "node1 was stopped", "Writes worked."),
+        (fault("stopped", "node2", NOW, NOW + 9), Health.DEGRADED, "node2 was down", f"{LED} Writes worked."),
+        (fault("stopped", "node1", *AROUND), Health.DEGRADED, "node1 was down", "Writes worked."),
         (fault("new_cause", "", *AROUND), Health.DEGRADED, "The cluster: new cause", CALM),
         (fault("slow_replication", "node2", NOW - 30, NOW, detail="200 ms"), Health.DEGRADED, SLOW, CALM),
         (
@@ -77,7 +77,7 @@ def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: 
         ({"is_leaderless": True, "had_leader": True}, LED, "Writes were stopped", Writes.STOPPED),
         ({"is_refused": True}, LED, "Writes were refused", Writes.STOPPED),
         ({"certainty": Certainty.PROBABLE}, LED, "Writes were probably stopped", Writes.UNKNOWN),
-        ({"certainty": Certainty.LOCAL}, LED, "The observed members could not write", Writes.UNKNOWN),
+        ({"certainty": Certainty.LOCAL}, LED, "The watched part of the cluster could not write", Writes.UNKNOWN),
     ],
 )
 def test_outage_claims_only_what_is_proved(fields: dict[str, Any], leader: str, headline: str, writes: Writes) -> None:
@@ -89,7 +89,7 @@ def test_outage_claims_only_what_is_proved(fields: dict[str, Any], leader: str, 
 def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
     stop, slow = fault("stopped", "node3", NOW - 9, None), fault("slow_replication", "node2", *AROUND)
     health, duration, incident = told(outage(*AROUND), slow, stop)
-    assert (health.headline, duration, incident) == ("node3 was stopped", "for 1 s so far", stop.incident)
+    assert (health.headline, duration, incident) == ("node3 was down", "for 1 s so far", stop.incident)
     assert (health.level, health.detail) == (Health.CRITICAL, f"{SLOW}. {LED} Writes were stopped.")
     members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]
     assert members == [("", False, False), ("Slow", False, False), ("Stopped", True, True)]
@@ -159,7 +159,7 @@ def loss(cause: str, node: str) -> Row:
     ],
 )
 def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span: Span, is_lost: bool) -> None:
-    assert is_loss(fault("partitioned", "a", 20, 30, spans=(span,))) is is_lost
+    assert fault("partitioned", "a", 20, 30, spans=(span,)).is_loss is is_lost
 
 
 def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:

@@ -1,5 +1,6 @@
 """The rows of made-up incidents, and of the events around them."""
 
+from datetime import UTC
 from typing import Any
 
 import pytest
@@ -25,7 +26,7 @@ from helios_desktop.core.model.incident import Certainty, Ending, Fault, Inciden
 from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.context import Context
-from helios_desktop.core.timeline.faults import rows_of_incident
+from helios_desktop.core.timeline.faults import end_sentence, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
 
 OUTAGE = Outage((100 * NS, 100 * NS), 120 * NS, 120 * NS)
@@ -66,14 +67,14 @@ def rows(shown: Incident, *, is_open: bool = True) -> list[Row]:
         (incident(fault(), wrote=True), "faults|20 s|Writes continued."),
         (incident(fault(cause="slow_writes"), slow_s=20), "faults|20 s|"),
         (incident(fault(cause="slow_writes"), outage=OUTAGE), "faults|20 s|"),
-        (incident(fault(is_past=True, severity=Severity.NOTICE)), "other|up to 20 s|"),
-        (incident(fault(is_end_seen=False)), "faults|> 20 s|"),
+        (incident(fault(is_past=True, severity=Severity.NOTICE)), "faults|up to 20 s|"),
+        (incident(fault(is_end_seen=False)), "faults|> 20 s|Its end was not recorded."),
         (incident(fault(until_s=100)), "faults||"),
         (incident(fault(until_s=None)), "faults|> 30 s|Its end was not recorded."),
         (incident(fault(until_s=None, cause="data_lost")), "faults||"),
         (incident(fault(cause="from_a_later_version")), "faults|20 s|"),
         (incident(fault(cause="membership_change", severity=Severity.CRITICAL)), "faults||"),
-        (incident(fault(cause="membership_change", severity=Severity.NOTICE)), "steps||"),
+        (incident(fault("", cause="membership_change", severity=Severity.NOTICE)), "steps||"),
         (incident(fault(cause="no_leader"), outage=OUTAGE), "steps||"),
         (incident(fault(cause="no_leader"), outage=PAUSE), "faults||"),
         (incident(fault("", 10, 20, "no_leader"), outage=OUTAGE), "faults||"),
@@ -91,16 +92,27 @@ def test_silence_is_explained_only_while_it_lasts(until_s: int | None, rest: str
     assert rows(incident(silent, outage=OUTAGE))[0].rest == rest
 
 
-def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
-    recovered = fault(ending=Ending.RECOVERED)
-    shown = incident(recovered, fault("b", ending=Ending.REMOVED), fault("a", 125, 129, was_leader=True))
-    assert [(row.subject, row.duration_ns, row.back_ns) for row in rows(shown)] == [
-        ("a was stopped.", 20 * NS, 120 * NS),
-        ("b was stopped, until it was removed.", 20 * NS, None),
-        ("a, the leader, was stopped.", 4 * NS, None),
+def test_each_fault_and_outage_has_its_end() -> None:
+    faults = fault(), fault("b", ending=Ending.REMOVED), fault("c", is_end_seen=False), fault("d", until_s=None)
+    ends = [(end_sentence(row, UTC), row.end_text(str)) for row in rows(incident(*faults, outage=OUTAGE))]
+    assert ends[:4] == [
+        ("Back at 00:02:00.", str(120 * NS)),
+        ("Ended at 00:02:00.", str(120 * NS)),
+        ("", "unknown"),
+        ("", ""),
     ]
-    assert len({row.key for row in rows(shown)}) == 3
-    assert rows(replace(incident(fault(until_s=110), fault("b")), faults=(recovered,)))[0].back_ns is None
+    assert (ends[4][0][:10], ends[4][1]) == ("Resumed by", str(OUTAGE.ended_ns))
+
+
+@pytest.mark.parametrize(("is_open", "end"), [(True, ""), (False, "unknown")])
+def test_end_is_unknown_if_the_recording_stopped_first(is_open: bool, end: str) -> None:
+    shown = incident(fault(until_s=None), outage=ONGOING)
+    assert [row.end_text(str) for row in rows(shown, is_open=is_open)] == [end, end]
+
+
+def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
+    first, second = rows(incident(fault(cause="partitioned"), fault("a", 120, 129)))
+    assert (end_sentence(first, UTC), end_sentence(second, UTC)) == ("Ended at 00:02:00.", "Back at 00:02:09.")
 
 
 @pytest.mark.parametrize(
@@ -109,12 +121,12 @@ def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
         (
             incident(fault(), fault("b", 110), outage=OUTAGE, votes=MINORITY),
             "outage",
-            "Writes were stopped. a and b were stopped, so there was no quorum.",
+            "Writes were stopped: there was no quorum without a and b.",
         ),
         (
             incident(fault("b", 10, 20), fault("a", 90, 99), fault("c", 125, 129), outage=OUTAGE, votes=MINORITY),
             "outage",
-            "Writes were stopped. a was stopped.",
+            "Writes were stopped. a was down.",
         ),
         (incident(fault(since_s=110), outage=OUTAGE, is_logged=True), "outage", "Writes were stopped."),
         (
@@ -122,17 +134,17 @@ def test_member_is_back_only_if_it_was_lost_until_it_recovered() -> None:
             "outage",
             "Writes were stopped.",
         ),
-        (incident(fault(until_s=None), outage=ONGOING), "outage", "Writes are stopped. a is stopped."),
+        (incident(fault(until_s=None), outage=ONGOING), "outage", "Writes are stopped. a is down."),
         (
             incident(fault(until_s=None), outage=replace(ONGOING, certainty=Certainty.PROBABLE), votes=MINORITY),
             "outage",
-            "Writes are probably stopped. a is stopped.",
+            "Writes are probably stopped. a is down.",
         ),
-        (incident(fault(severity=Severity.NOTICE), outage=PAUSE), "pause", "Writes may have paused. a was stopped."),
+        (incident(fault(severity=Severity.NOTICE), outage=PAUSE), "pause", "Writes may have paused. a was down."),
         (
             incident(fault(), outage=replace(OUTAGE, is_leaderless=True), is_logged=True),
             "outage",
-            "There was no leader. a was stopped.",
+            "There was no leader. a was down.",
         ),
     ],
 )
@@ -141,10 +153,15 @@ def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, k
     assert (row.type, row.text, row.is_lasting) == (kind, text, " are " in text)
 
 
-def test_unproved_outage_counts_if_it_took_time_and_a_majority_was_lost() -> None:
-    cases = (UNPROVED, MINORITY), (UNPROVED, Votes(2, 3, 2)), (replace(PAUSE, certainty=Certainty.LOCAL), MINORITY)
-    found = [rows(incident(fault(), outage=outage, votes=votes))[-1].severity for outage, votes in cases]
-    assert found == [Severity.CRITICAL, Severity.WARNING, Severity.NOTICE]
+@pytest.mark.parametrize(("length_s", "kind"), [(8, RowKind.OUTAGES), (7, RowKind.OTHER)])
+def test_watched_nodes_that_could_not_write_for_long_had_an_outage_that_keeps_its_doubt(
+    length_s: int, kind: RowKind
+) -> None:
+    until_ns = UNPROVED.began_ns[1] + length_s * NS
+    outage = replace(UNPROVED, lasted_until_ns=until_ns, observed=("b",), unobserved=("a", "c"))
+    row = rows(incident(fault("", cause="no_quorum_seen"), outage=outage))[-1]
+    assert row.text == "b could not write. Without reports from a and c, it is unknown whether the rest could."
+    assert (row.kind, outage.record()["proved"]) == (kind, False)
 
 
 def event(name: str, at_s: int, node: str, body: Fact) -> Event:

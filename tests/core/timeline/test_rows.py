@@ -51,10 +51,10 @@ def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -
     with recorded(read_recording(RECORDINGS / "etcd-5.json.xz").observations, tmp_path / "a") as timeline:
         assert row_texts(timeline) == [
             "Recording started. n1 was leader, term 2.",
-            "n2 was stopped. 31 s",
+            "n2 was down. 31 s",
             "n2 was partitioned. 36 s",
-            "n1, the leader, was stopped. 17 s",
-            "Writes were stopped. n2 was partitioned and n1 was stopped, so there was no quorum. 16.9 to 19.1 s",
+            "n1, the leader, was down. 17 s",
+            "Writes were stopped. n2 was partitioned and n1 was down, so there was no quorum. 16.9 to 19.1 s",
             "n1 became leader, term 3 (by this time)",
             "Packets were probably lost on n2. 6 s",
         ]
@@ -85,8 +85,8 @@ def test_outage_soon_after_a_healed_partition_has_its_own_row(tmp_path: Path) ->
             partition, *stops = rows_of(timeline, Query(frozenset({RowKind.FAULTS})))
             (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
             assert partition.text.startswith(f"{second} was partitioned.")
-            assert sorted(row.subject for row in stops) == [f"{first} was stopped.", f"{second} was stopped."]
-            assert outage.text == f"Writes were stopped. {first} and {second} were stopped, so there was no quorum."
+            assert sorted(row.subject for row in stops) == [f"{first} was down.", f"{second} was down."]
+            assert outage.text == f"Writes were stopped. {first} and {second} were down, so there was no quorum."
             assert outage.at_ns > partition.until_ns + 25 * NS
             assert outage.until_ns > outage.at_ns + 15 * NS
 
@@ -134,7 +134,7 @@ def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed
         killed = timeline.newest(faults, 2)
     assert [(row.subject, row.is_lasting) for row in live] == [
         ("Writes are stopped.", True),
-        ("n1, the leader, is probably stopped.", True),
+        ("n1, the leader, is probably down.", True),
     ]
     assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed]
     assert (killed[0].duration[:11], killed[1].rest) == ("at least 11", "Its end was not recorded.")

@@ -152,7 +152,7 @@ async def freeze_leader(cluster: Cluster, watch: Watch) -> None:
 async def freeze_leader_after_restart_of_follower(cluster: Cluster, watch: Watch) -> None:
     follower = await find_follower(cluster)
     follower.kill()
-    await until(lambda: f"{follower.name} is probably stopped" in watch.incidents)
+    await until(lambda: f"{follower.name} is probably down" in watch.incidents)
     await cluster.repair()
     await until(lambda: not watch.incidents)
     await freeze_leader(cluster, watch)

@@ -49,7 +49,7 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
 
     await shown("Healthy", then=are_saved)
     first.kill()
-    await shown("n1 is probably stopped")
+    await shown("n1 is probably down")
     for member in others:
         member.kill()
     cluster.restart(first)

@@ -256,7 +256,7 @@ def test_lost_quorum_says_how_many_members_must_come_back() -> None:
     for name in "bc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
     cluster.run(10)
-    assert cluster_steps(cluster.state, str)[0][:2] == ("Bring back b or c.", "A leader needs 2 of 3 votes.")
+    assert cluster_steps(cluster.state, str)[0][:2] == ("Bringing back b or c restores the quorum.", "")
 
 
 @pytest.mark.parametrize(

@@ -215,4 +215,4 @@ async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool)
     [condition] = find_conditions(state).conditions
     assert condition.severity is Severity.CRITICAL
     for text in (condition.text, f"{state.health.headline} {state.health.detail}"):
-        assert ("tunnel" in text, "stopped" in text) == (is_tunnel, not is_tunnel)
+        assert ("tunnel" in text, "down" in text) == (is_tunnel, not is_tunnel)

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from helios_desktop.etcd.logs.contents import read_contents
 from tests.support.etcd.real_logs import real_lines
 

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import Severity
@@ -20,6 +19,7 @@ from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.observations import observations_of
 from helios_desktop.etcd.logs.parse.line import LogLine
@@ -106,7 +106,7 @@ def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -
 
 def test_incident_has_the_true_times_and_the_line_as_evidence() -> None:
     (incident,) = incidents(KILLED)
-    assert summaries(KILLED) == ["a was stopped for 30 s; b took over; there was no leader for 1.5 to 2.0 s"]
+    assert summaries(KILLED) == ["a was down for 30 s; b took over; there was no leader for 1.5 to 2.0 s"]
     assert (incident.since_ns, incident.until_ns, incident.severity) == (at(100), at(130), Severity.WARNING)
     assert incident.votes == Votes(2, 3, 2)
     first, elected = describe_incident(incident, folded(KILLED)[0], UTC).evidence
@@ -148,7 +148,7 @@ def test_two_losses_are_one_incident_and_keep_their_times() -> None:
     faults = [fault("stopped", "b", 100, 120), fault("stopped", "c", 106, 140)]
     past = history(led(121, "a", 3, "ab"), faults, [outage(106, 121)])
     assert summaries(past) == [
-        "there was no leader for 15.0 to 15.5 s: b was stopped for 20 s, then c was stopped for 34 s",
+        "there was no leader for 15 to 16 s: b was down for 20 s, then c was down for 34 s",
     ]
     assert folded(past, 110)[0].health.writes is Writes.STOPPED
     assert [incident.votes for incident in incidents(past)] == [Votes(1, 3, 2)]
@@ -160,7 +160,7 @@ def test_summary_and_description_have_the_same_duration() -> None:
     assert (
         summaries(past)
         == [plain_numbers(f"{description.title} {description.duration}")]
-        == ["b was stopped for 1 min 9 s"]
+        == ["b was down for 1 min 9 s"]
     )
 
 
@@ -179,18 +179,18 @@ def test_incident_that_outlasts_the_logs_has_its_outage() -> None:
 
 def test_cause_without_a_beginning_does_not_get_that_of_its_effect() -> None:
     past = replace(KILLED, faults=(replace(fault("stopped", "a", 100.5, 130), is_begin_seen=False),))
-    assert summaries(past)[0].startswith("a was stopped for at least ")
+    assert summaries(past)[0].startswith("a was down for at least ")
 
 
 def test_follower_that_is_down_does_not_explain_a_transfer() -> None:
     faults = [fault("stopped", "c", 10, None), fault("leader_change", "", 100, 100, is_lost=False)]
     (stopped,) = incidents(history(led(100, "b", 3, "ab"), faults))
-    assert (stopped.new_leader, stopped.text()) == ("b", "c is stopped")
+    assert (stopped.new_leader, stopped.text()) == ("b", "c is down")
 
 
 def test_fault_that_a_better_cause_hides_for_a_while_stays_one_incident() -> None:
     faults = [fault("slow_disk", "c", 10, 500, is_lost=False), fault("stopped", "c", 100, 110)]
-    assert summaries(history(faults=faults)) == ["c had a slow disk for 8 min 10 s (much), then c was stopped for 10 s"]
+    assert summaries(history(faults=faults)) == ["c had a slow disk for 8 min 10 s (much), then c was down for 10 s"]
 
 
 @pytest.mark.parametrize("cause", ["stopped", "frozen", "unreachable", "partitioned", "starved", ""])
@@ -218,11 +218,17 @@ def test_damaged_observation_is_counted_and_ignored(conclusion: str) -> None:
 
 def test_how_a_process_ended_is_said_only_of_that_member() -> None:
     killed = replace(fault("stopped", "b", 100, 120), detail="killed or crashed")
-    assert summaries(history(faults=[killed])) == ["b was stopped for 20 s (killed or crashed)"]
+    assert summaries(history(faults=[killed])) == ["b was down for 20 s (killed or crashed)"]
     (both,) = summaries(history(faults=[killed, fault("stopped", "c", 100, 120)]))
-    assert both == "b and c were stopped for 20 s"
+    assert both == "b and c were down for 20 s"
 
 
 def test_unproved_outage_without_a_cause_is_said_once() -> None:
     (text,) = summaries(history(outages=[outage(100, 120, is_proved=False)]))
     assert text.count("no leader") == 1
+
+
+def test_only_a_member_whose_log_proves_a_shutdown_was_stopped() -> None:
+    shut_down = replace(fault("stopped", "b", 100, 120), variant="shut_down")
+    assert summaries(history(faults=[shut_down])) == ["b was stopped for 20 s"]
+    assert summaries(history(faults=[shut_down, fault("stopped", "c", 100, 120)])) == ["b and c were down for 20 s"]

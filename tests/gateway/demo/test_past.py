@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Incident
@@ -16,6 +15,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.timeline.description import describe_incident
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_gateway.demo.past import CRASH_S, PAST_S, SimulatedPast
 from helios_gateway.simulation.engine.simulation import Simulation

@@ -108,10 +108,13 @@ async def test_blind_cluster_is_named_only_to_those_who_can_watch(orders: Cluste
         assert (await get(gateway, "/readyz?exclude=recording"))[0] == 503
 
 
-async def test_cluster_whose_members_are_all_down_is_observed(
-    orders: ClusterConfig, nodes: SimulatedCluster, tmp_path: Path
-) -> None:
-    async with serving(tmp_path, orders) as gateway:
+async def test_cluster_whose_members_are_all_down_is_observed(nodes: SimulatedCluster, tmp_path: Path) -> None:
+    # One port for all nodes. A node's own port closes with it, and a closed port proves nothing.
+    source = Gateway({"": nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=Limits(status_s=0.2)))
+    async with (
+        source.serving(),
+        serving(tmp_path, ClusterConfig("orders", (parse_address(source.ports["node1"].url),), ADMIN)) as gateway,
+    ):
         await until(lambda: gateway.health.is_ready() and all(map(gateway.cluster.is_running, nodes.members())))
         for node in nodes.members():
             nodes.inject(Stop(node))

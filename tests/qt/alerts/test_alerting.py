@@ -200,7 +200,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
     key, notice = desktop.screen.shown[0]
     assert notice == Notice(
         "Demo: Incident",
-        "node1 is stopped. It is unknown whether writes work. Since 22:13:20.000 UTC.",
+        "node1 is down. It is unknown whether writes work. Since 22:13:20.000 UTC+00:00.",
         "normal",
         "dialog-warning",
     )
@@ -213,8 +213,8 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
         key,
         Notice(
             "Resolved: Demo: Incident (6\xa0s)",
-            "From 22:13:20.000 UTC to 22:13:26.000 UTC: "
-            "“node1 was stopped; writes may have paused for up to 10.0\xa0s.”",
+            "From 22:13:20.000 UTC+00:00 to 22:13:26.000 UTC+00:00: "
+            "“node1 was down; writes may have paused for up to 10\xa0s.”",
         ),
     )
 

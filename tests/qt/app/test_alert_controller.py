@@ -132,4 +132,4 @@ async def test_alert_is_also_given_to_the_command(driver: WindowDriver, live: Fa
     lose_leader(live)
     wait(5, live)
     await until(lambda: path.exists() and bool(path.read_text("utf-8")))
-    assert json.loads(path.read_text("utf-8"))["summary"].startswith("node1 is stopped")
+    assert json.loads(path.read_text("utf-8"))["summary"].startswith("node1 is down")

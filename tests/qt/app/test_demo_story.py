@@ -24,7 +24,7 @@ async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, p
     texts = [line.row.text for line in model.lines if not line.heading][
         : rows.viewport().height() // rows.sizeHintForRow(0)
     ]
-    for words in ("the leader, was stopped. Back at", "became leader", "Replication was slow"):
+    for words in ("the leader, was down. Back at", "became leader", "Replication was slow"):
         assert any(words in text for text in texts), texts
     assert host.window.view.health.headline == "Healthy"
 

@@ -75,8 +75,8 @@ async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, p
     assert panels.charts.graphs[0].definition.title == "Latency p99"
     leader = window.view.health.leader
     click(panels.demo.leader)
-    await until(lambda: panels.header.headline.text == f"{leader} is stopped")
-    await until(lambda: f"{leader}, the leader, is stopped" in timeline(window))
+    await until(lambda: panels.header.headline.text == f"{leader} is down")
+    await until(lambda: f"{leader}, the leader, is down" in timeline(window))
     await until(lambda: f"{window.view.health.leader} became leader" in timeline(window))
 
 

@@ -112,7 +112,7 @@ async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, serv
         await until(says(host, "The state of node3 is unknown"))
         server.status["peers"] = ["node3"]
         await second.stop()
-        await until(lambda: banner.text.startswith("node2 is no longer a member."))
+        await until(lambda: banner.text.startswith("node2 is no longer in the cluster."))
         click(banner.drop)
         await until(lambda: [cluster.config.addresses for cluster in host.opened] == [parse_addresses(server.url)])
 

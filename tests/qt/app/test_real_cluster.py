@@ -55,7 +55,7 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
 
     _leader, follower, _other = await healthy()
     await example.kill(follower)
-    await until_shown(f"{follower} does not respond", "Writes work")
+    await until_shown(f"{follower} is not responding", "Writes work")
     await until(lambda: nodes("Not responding") == [follower] and example.can_write())
     example.start_again()
 
@@ -63,7 +63,7 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
     recoveries = len(example.recoveries_s)
     await example.kill(leader)
     await until(lambda: len(example.recoveries_s) > recoveries)
-    await until_shown(f"{leader} does not respond", "Writes work")
+    await until_shown(f"{leader} is not responding", "Writes work")
     await until(lambda: nodes("Not responding") == [leader] and nodes("Leader"))
     await until(lambda: re.search(rf"(?!{leader})node\d (became leader|took over)", timeline(window)))
     example.start_again()
@@ -71,7 +71,7 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
     *majority, _survivor = await healthy()
     killed_s = time.time()
     await example.kill(*majority)
-    await until_shown("2 of 3 nodes do not respond", "Writes are probably stopped")
+    await until_shown("2 of 3 nodes are not responding", "Writes are probably stopped")
     await until(lambda: nodes("Not responding") == sorted(majority) and not nodes("Leader"))
     await until(lambda: time.time() - killed_s > 4 * STATUS_S)  # long enough for uptimes to prove it
     assert not example.can_write()

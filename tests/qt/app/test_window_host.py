@@ -165,7 +165,7 @@ async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost
     assert "stopped" in window.panels.header.headline.text
     await until(lambda: len(window.panels.charts.node_lanes) == 3)
     assert window.view.description is not None
-    assert window.view.description.title == "cp1, cp2 and cp3 were stopped"
+    assert window.view.description.title == "cp1, cp2 and cp3 were down"
     assert all(line.citation for line in window.view.description.evidence)
     assert not window.panels.charts.graphs
     assert not recent_recordings(settings)

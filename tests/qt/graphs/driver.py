@@ -111,6 +111,7 @@ def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
         subject=f"node2 {cause}",
         duration_ns=0 if until_s is None else round((until_s - since_s) * NS),
         is_lasting=until_s is None,
+        is_loss=cause == "stopped",
         incident=incident,
         fault=incident.faults[0],
     )

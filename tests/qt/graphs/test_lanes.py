@@ -205,7 +205,7 @@ def test_each_fault_has_a_named_bar_from_its_beginning_to_its_end(qapp: QApplica
     bars = [FaultBar(100 * NS, 101 * NS, f"{NAMES[0]} stopped", True, ()), FaultBar(700 * NS, None, "slow", False, ())]
     lanes = lanes_in(ClusterState())
     picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
-    assert [(round(text.left), text.words) for text in texts] == [(106, "a stopped"), (706, "slow")]
+    assert [(round(text.left), text.words) for text in texts] == [(106, "a down"), (706, "slow")]
     assert all(text.middle + STYLE.measures.axis / 2 < -1 for text in texts), "the words are above the bar"
     assert [filled(row(picture, LINE_Y), fill) for fill in (DARK.critical, DARK.warning)] == [[100, 103], [700, WIDTH]]
 

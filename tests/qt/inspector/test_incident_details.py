@@ -54,7 +54,7 @@ def cluster() -> RealCluster:
 
 async def test_why_does_not_repeat_the_headline(explain: Explain, cluster: RealCluster) -> None:
     page, health = explain(cluster.fake), cluster.fake.monitor.state.health
-    assert health.headline == "node-2 is probably stopped"
+    assert health.headline == "node-2 is probably down"
     for sentence in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
         assert sentence not in f"{page.title} {page.text.plain_text}"
 

@@ -59,7 +59,7 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     cluster.run(17)
     page = page_of(qtbot, cluster.fake, "node-2")
     text = page.text.plain_text
-    assert text.startswith("node-2 does not respond to node-3. Cause: probably stopped.")
+    assert text.startswith("node-2 does not respond to node-3. Cause: probably down.")
     assert "Start node-2." in text
     assert "No response." in text
     assert "Round trip" not in text.partition("Connection from this machine")[2]
@@ -175,4 +175,4 @@ def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: 
 
 
 def test_node_that_is_no_member_says_so(qtbot: QtBot, live: FakeCluster) -> None:
-    assert page_of(qtbot, live, "node4").text.plain_text.strip() == "node4 is not a member at this time."
+    assert page_of(qtbot, live, "node4").text.plain_text.strip() == "node4 is not in the cluster at this time."

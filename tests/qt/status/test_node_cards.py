@@ -48,7 +48,7 @@ def test_leader_has_no_time_if_its_election_was_not_seen(
     )
 
 
-@pytest.mark.parametrize(("fault", "state"), [(Stop, "Stopped"), (Partition, "Partitioned")])
+@pytest.mark.parametrize(("fault", "state"), [(Stop, "Down"), (Partition, "Partitioned")])
 async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     nodes: NodeCards, view: ViewContext, fault: type[Stop | Partition], state: str
 ) -> None:

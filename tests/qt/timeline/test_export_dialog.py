@@ -104,7 +104,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> N
     assert (dialog.preview.isReadOnly(), dialog.preview.tabChangesFocus()) == (True, True)
     assert dialog.preview.lineWrapMode() is dialog.preview.LineWrapMode.NoWrap
     await settled()
-    assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 12 columns"
+    assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 13 columns"
     assert dialog.size_note.text().startswith("2 rows, about ")
     assert dialog.is_utc.isChecked()
     user.click(dialog.is_utc)

@@ -294,7 +294,7 @@ async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: Wi
     user.press(driver.rows, "Ctrl+C")
     lines = QGuiApplication.clipboard().text().splitlines()
     assert (len(lines), lines[-1][:19]) == (3, "2023-11-14 22:13:20")
-    assert lines[-1].endswith("UTC  node2 reported an error: disk full")
+    assert lines[-1].endswith("UTC+00:00  node2 reported an error: disk full")
     for title in ("Copy as JSON", "Not node2"):
         user.click(driver.rows.viewport(), QPoint(100, 5), user.RIGHT)
         user.choose(driver.panel.findChildren(QMenu)[-1], title)

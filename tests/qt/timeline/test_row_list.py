@@ -100,10 +100,10 @@ def test_lines_keep_their_identity_while_others_come_go_and_move(fake: FakeClust
 
 
 def test_heading_is_only_read_while_a_row_has_a_tip_and_can_be_selected(driver: ListDriver) -> None:
-    driver.model.show([single(86_400, is_by_then=True, duration="2 s")])
+    driver.model.show([single(86_400, duration="2 s")])
     heading, below, role = driver.model.index(0), driver.model.index(1), Qt.ItemDataRole
     assert (heading.data(role.AccessibleTextRole), heading.data(role.ToolTipRole)) == ("15 Nov", None)
-    assert below.data(role.AccessibleTextRole) == "by 2023-11-15 22:13:20.000 UTC  row 86400  2 s"
+    assert below.data(role.AccessibleTextRole) == "2023-11-15 22:13:20.000 UTC  row 86400  2 s"
     assert "22:13:20.000" in below.data(role.ToolTipRole)
     assert driver.rows.select(lambda _row: True)
     for line in (0, 3):
@@ -200,7 +200,6 @@ def test_rows_that_differ_look_different(driver: ListDriver) -> None:
         {"rest": "and more"},
         {"duration": "2 s"},
         {"at_ns": row(2).at_ns},
-        {"is_by_then": True},
         {"kind": RowKind.ERRORS},
         {"kind": RowKind.ELECTIONS, "is_new_leader": True},
         {"type": "note"},
@@ -238,7 +237,8 @@ def test_relative_time_is_the_age_of_the_row(driver: ListDriver, fake: FakeClust
 
 def test_lost_member_has_the_symbol_of_a_critical_fault_and_a_slow_one_that_of_a_warning(driver: ListDriver) -> None:
     def picture(cause: str, severity: Severity) -> QImage:
-        return driver.picture(single(1, kind=RowKind.FAULTS, severity=severity, fault=fault(cause, "a", 1, 9).fault))
+        row = fault(cause, "a", 1, 9)
+        return driver.picture(single(1, kind=row.kind, severity=severity, fault=row.fault, is_loss=row.is_loss))
 
     warning = driver.picture(single(1, kind=RowKind.FAULTS, severity=Severity.WARNING))
     assert picture("stopped", Severity.WARNING) == picture("data_lost", Severity.CRITICAL) != warning

@@ -234,7 +234,7 @@ def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> N
             fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | own)
         fake.wait(5)
     banner = banner_of(qtbot, fake)
-    assert banner.text == "node3 is no longer a member. Helios Desktop still connects to node3:8080."
+    assert banner.text == "node3 is no longer in the cluster. Helios Desktop still connects to node3:8080."
     assert offered(banner) == ["Drop its address", "Dismiss"]
 
 

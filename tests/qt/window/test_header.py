@@ -68,7 +68,7 @@ async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header
             await made.run(1)
             header.refresh()
             found.append(header.headline.text)
-    assert set(found) - {f"{made.leader} is leader in term 1"} == {"Healthy", f"{follower} is stopped"}
+    assert set(found) - {f"{made.leader} is leader in term 1"} == {"Healthy", f"{follower} is down"}
 
 
 def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
@@ -100,7 +100,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
     live.wait(42)
     header.refresh()
-    assert (header.headline.text, header.headline.duration) == ("Not connected", "for 42\xa0s")
+    assert (header.headline.text, header.headline.duration) == ("Lost the connection to all nodes", "42\xa0s")
     assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
@@ -207,8 +207,8 @@ def test_warning_is_shown_while_certificates_are_not_verified(header: Header, vi
 def test_headline_drops_the_domain_that_all_members_share() -> None:
     names = [f"ip-10-0-{number}.eu-west-1.compute.internal" for number in (1, 2)]
     state = ClusterState(members={name: ListedMember(name) for name in names})
-    health = ClusterHealth(headline=f"{names[0]} is stopped", detail=f"Writes work on {names[1]}.")
-    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is stopped", "", "Writes work on ip-10-0-2.", "")
+    health = ClusterHealth(headline=f"{names[0]} is down", detail=f"Writes work on {names[1]}.")
+    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is down", "", "Writes work on ip-10-0-2.", "")
 
 
 async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
@@ -254,7 +254,7 @@ def test_top_bar_cannot_be_taken_for_the_present_during_a_pause(
     assert (pause.text(), pause.toolTip()) == ("Go live", "")
     assert (header.time.isVisible(), stop.isVisible()) == (True, False)
     assert (fill_of(header, header.cluster), fill_of(header, pause)) == (DARK.accent_fill, DARK.on_accent)
-    assert header.live.toolTip().startswith("Now: node3 does not respond.")
+    assert header.live.toolTip().startswith("Now: node3 is not responding.")
     assert header.live.property("health") == Health.DEGRADED
 
     go_on(live, 30)

@@ -135,7 +135,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     view, panels = window.view, window.panels
     assert (view.is_present, panels.side.is_open("why")) == (True, True)
     assert (panels.charts.range.selected, close_title(window)) == (None, "Close the incident")
-    assert view.health.headline not in f"{panels.side.title.text()} {panels.why.text.plain_text}"
+    assert panels.side.title.text() == view.health.headline
     await heal(made)
     window.pacer.refresh()
     assert view.is_present
@@ -351,11 +351,10 @@ async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
     (first,), text = live.monitor.state.open_incidents, window.panels.why.text
     window.view.navigator.open_incident(first)
     await loaded(window)
-    assert "Impact on writes" not in text.plain_text, "the headline has it"
     go_on(live, 120)
     go_on(live, 30, nodes=("node1", "node3"))
     await loaded(window)
-    assert text.plain_text.startswith("node3 did not respond")
+    assert window.panels.why.title.startswith("node3 was not responding")
     assert "Impact on writes" in text.plain_text
     click_link(text, "incident:")
     assert (window.view.incident,) == live.monitor.state.open_incidents
@@ -381,4 +380,4 @@ async def test_open_incident_is_named_once_the_headline_is_about_something_else(
     live.wait(30)
     await loaded(window)
     assert "node3" not in window.panels.header.headline.text
-    assert window.panels.why.text.plain_text.startswith("node3 ")
+    assert window.panels.why.title.startswith("node3 ")

@@ -20,6 +20,7 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.timeline.row import RowKind
@@ -27,6 +28,7 @@ from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
@@ -65,6 +67,7 @@ async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host
 async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(Secrets, "is_persistent", True)
     monkeypatch.setattr(ClusterCheck, "run", pass_all)
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     report_saved_clusters(host)
@@ -542,3 +545,15 @@ async def test_settings_offer_a_cluster_that_was_saved_since_they_were_open(wind
     (add,) = dialog.rows["alerts", "clusters"].findChildren(QComboBox)
     assert add.findText("prod") > 0
     assert dialog.findChildren(AlertTest)[0].isVisible()
+
+
+async def test_without_a_keyring_only_the_password_is_asked_for(window: MainWindow, host: FakeHost) -> None:
+    host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
+    report_saved_clusters(host)
+    click(window.start_page.saved_clusters[0])
+    dialog = await opened(window, QuestionDialog)
+    assert (dialog.text.text(), host.configs) == ("Password for ops:", [])
+    fill(dialog.secret, "pw")
+    click(dialog.accept_button)
+    await until(lambda: len(host.configs) == 1)
+    assert (host.configs[0].credentials.username, host.configs[0].credentials.password) == ("ops", "pw")

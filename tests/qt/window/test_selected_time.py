@@ -160,7 +160,7 @@ async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
     visible_ns = drawn(window.panels.charts).visible_ns()
     assert header.live.text() == "Now: Healthy"
     await lose_leader(window, minute)
-    assert (header.live.text(), header.live.property("health")) == ("Now: node1 does not respond", "degraded")
+    assert (header.live.text(), header.live.property("health")) == ("Now: node1 is not responding", "degraded")
     assert (seen(window)[0], drawn(window.panels.charts).visible_ns()) == ("The cluster was healthy", visible_ns)
     click(timeline.header.newer)
     await loaded(window)

@@ -6,11 +6,13 @@ import pytest
 from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.wording.connection_text import shown_level
 from tests.qt import user
 from tests.qt.graphs.driver import drawn
 from tests.support.fakes import FakeCluster, show
@@ -26,13 +28,14 @@ class PlainCluster:
     def __init__(self, watched: int = 5) -> None:
         self.fake, self.nodes = FakeCluster(), [f"node{number}" for number in range(1, 6)]
         self.watched, self.count, self.sum_ms = self.nodes[:watched], 1_000, 3_000.0
+        self.writes_per_period = 100
         for node in self.watched:
             self.fake.phase(node, Phase.LIVE)
 
     def run(self, seconds: int, mean_ms: float = 3, silent: Collection[str] = (), error: str = "") -> None:
         """Let time pass. The `silent` nodes send nothing, or only the `error`."""
         for _period in range(seconds // 5):
-            self.count, self.sum_ms = self.count + 100, self.sum_ms + 100 * mean_ms + self.count % 7
+            self.count, self.sum_ms = self.count + self.writes_per_period, self.sum_ms + 100 * mean_ms + self.count % 7
             for node in self.watched:
                 role = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "leader": "node1"}
                 figures = {"term": 4, "commit_index": self.count, "last_applied": self.count, "peers": self.nodes}
@@ -139,12 +142,13 @@ async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(
     for seconds, failing, warning in (
         (55, (), "node2 reported an error: disk full."),
         (10, (), ""),
-        (20, ("node3",), "node3 reported an error: no status."),
+        (5, ("node3",), "node3 reported an error: no status."),
+        (15, ("node3",), ""),  # the headline names the node, and its card has the error
         (5, (), ""),
     ):
         cluster.run(seconds, silent=failing, error="no status")
         await settle(window)
-        assert header.heading.warning.text() == warning
+        assert header.headline.warning == warning
         assert (window.panels.nodes.cards["node3"].card.cause == "no status") is bool(failing)
 
 
@@ -155,7 +159,7 @@ async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> Non
     cluster.run(15, silent={"node1"})
     show(window.view, cluster.fake.monitor)
     await settle(window)
-    assert (header.headline.text, header.property("health")) == ("Not connected", "degraded")
+    assert (header.headline.text, header.property("health")) == ("Lost the connection to node1", "degraded")
 
 
 async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(window: MainWindow) -> None:
@@ -167,7 +171,7 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
     first, second = charts.drawn[0].style.faults
     assert (first.label, second.label, second.until_ns) == ("node2 not responding", "node3, node4", None)
     assert ((first.until_ns or 0) - first.since_ns) / NS == pytest.approx(35, abs=2)
-    for at_ns, words in ((first.since_ns + 10 * NS, "node2 did not respond"), (first.since_ns - 10 * NS, "")):
+    for at_ns, words in ((first.since_ns + 10 * NS, "node2 was not responding"), (first.since_ns - 10 * NS, "")):
         user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
         assert words in charts.toolTip() if words else not charts.toolTip()
 
@@ -183,3 +187,16 @@ async def test_click_in_a_fault_does_not_snap_to_a_sample_before_it(window: Main
         charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), round(charts.drawn[0].area.center().y()))
     )
     assert window.view.navigator.selected_ns == pytest.approx(at_ns, abs=NS // 5)
+
+
+@pytest.mark.parametrize(("dead", "level"), [(3, Health.CRITICAL), (0, Health.DEGRADED)])
+def test_red_stays_red_when_the_last_node_is_lost(dead: int, level: Health) -> None:
+    cluster = PlainCluster()
+    cluster.run(30)
+    for lost in (cluster.nodes[:dead], cluster.nodes):
+        for node in lost:
+            cluster.fake.phase(node, Phase.BACKOFF, Cause.REFUSED)
+        cluster.writes_per_period = 0 if lost else 100
+        cluster.run(40, silent=lost)
+    state = cluster.fake.monitor.state
+    assert shown_level(state, state.health) is level

@@ -171,7 +171,12 @@ async def test_status_off_is_the_headline_and_a_fault_is_found_when_it_is_on_aga
     leader, monitor = made.leader, made.fake.monitor
     made.subscribe(ALL_TOPICS - {Topic.STATUS})
     header = header_of(qtbot, view_of(made.fake))
-    assert header.headline == ("Status is turned off", "", "Health is unknown until you turn it on.", "")
+    assert header.headline == (
+        "Status is turned off",
+        "",
+        "Until you turn it on, health is unknown, and an outage raises no alert.",
+        "",
+    )
     await made.fault(Stop(leader))
     await made.run(15)
     assert not monitor.state.open_incidents

@@ -10,7 +10,7 @@ FAULT = ClusterFault("c1", "kill a follower", ["n2"], began_s=10, repaired_s=30)
 
 
 def arrival(
-    at_s: float, status: str, outcome: str = "accepted", severity: str = "warning", summary: str = "n2 is stopped."
+    at_s: float, status: str, outcome: str = "accepted", severity: str = "warning", summary: str = "n2 is down."
 ) -> Arrival:
     return Arrival(at_s, "gateway1", outcome, "c1", "id", status, severity, 0, summary)
 
@@ -24,7 +24,7 @@ ALERT, END = arrival(15, "active"), arrival(40, "resolved")
         ([ALERT, END], []),
         ([ALERT, END, arrival(45, "active")], []),
         ([], ["no alert names n2"]),
-        ([arrival(15, "active", summary="n1 is stopped; n2 took over."), END], ["no alert names n2"]),
+        ([arrival(15, "active", summary="n1 is down; n2 took over."), END], ["no alert names n2"]),
         ([arrival(15, "active", "webhook 500"), END], ["no alert names n2", "an end without its alert: id"]),
         ([ALERT, arrival(40, "resolved", "webhook hangs")], ["no end: id"]),
         ([ALERT, arrival(20, "resolved")], ["resolved while the fault lasted: id"]),

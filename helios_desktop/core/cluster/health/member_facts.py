@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.health.signs import unchanged_statuses
 from helios_desktop.core.cluster.health.witness import find_witness
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import MemberHealth, Reachability, Silence
-from helios_desktop.core.model.observation import Cause, Observation
+from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_desktop.core.model.report import MemberReport, MemberStatus, Role
 from helios_desktop.core.model.timestamps import NS, EpochNs
 
@@ -85,6 +85,16 @@ class MemberFacts:
             return None
         error = server.error.value if server.error and server.answers_without_status else ""
         return Silence(server.gone_ns, server.connection.failure is Cause.REFUSED, error)
+
+    @property
+    def failure(self) -> Observation | None:
+        """The failed connection to its server, or the error in place of its status; None if there is only silence."""
+        server = self.silent or self.observer
+        if server is None:
+            return None
+        if server.error and server.answers_without_status:
+            return server.error.observation
+        return server.connection.changed if server.connection.phase is Phase.BACKOFF else None
 
     @property
     def silent_since_ns(self) -> int | None:

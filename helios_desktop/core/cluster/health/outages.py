@@ -29,12 +29,12 @@ from helios_desktop.core.cluster.health.signs import (
     WARM_UP_NS,
     statuses_of,
 )
-from helios_desktop.core.cluster.health.withdrawals import without_unsupported_guesses
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, Rise
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
@@ -176,7 +176,7 @@ def _extend(outage: Outage, facts: _Facts) -> Outage:
     is_long = until_ns - outage.began_ns[1] >= 2 * facts.evidence.paced(STOPPED_NS)
     has_kept_leader = bool(facts.leadership.exists) and is_long and not outage.is_leaderless
     return replace(
-        outage,
+        _with_observed(outage, facts) if facts.is_unproved else outage,
         lasted_until_ns=until_ns,
         certainty=_certainty(outage, facts),
         had_leader=outage.had_leader or has_kept_leader,
@@ -208,9 +208,7 @@ def _in_hindsight(facts: _Facts) -> tuple[Outage, ...]:
     outages = facts.state.outages
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
         outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.blind_until_ns))
-    if not _is_open(outages):
-        outages = with_restart_proofs(facts.evidence, outages)
-    return without_unsupported_guesses(facts.evidence, facts.leadership, facts.verdict, outages)
+    return outages if _is_open(outages) else with_restart_proofs(facts.evidence, outages)
 
 
 def _has_ended_unseen(outage: Outage, facts: _Facts) -> bool:
@@ -255,13 +253,14 @@ def _begin_with_silence(facts: _Facts) -> Outage:
     """Return an outage that begins when too many members were gone, or at the last write of a busy cluster."""
     silent_ns = facts.verdict.silent_ns
     earliest_ns, latest_ns = silent_ns - facts.period_ns, silent_ns
-    if was_busy_at(facts.evidence, silent_ns):
+    if was_busy := was_busy_at(facts.evidence, silent_ns):
         earliest_ns, latest_ns = facts.rises[-1].after_ns, facts.rises[-1].at_ns
     recent_writes = sum(rise.at_ns > silent_ns - MAX_GAP_NS for rise in facts.rises)
+    was_writing = was_busy or recent_writes >= _REGULAR_WRITES
     return Outage(
         (earliest_ns, latest_ns),
         latest_ns,
-        certainty=Certainty.PROBABLE if recent_writes >= _REGULAR_WRITES else Certainty.SUSPECTED,
+        certainty=Certainty.PROBABLE if was_writing else Certainty.SUSPECTED,
         is_begin_seen=facts.history.since_ns < silent_ns,
     )
 
@@ -325,6 +324,14 @@ def _certainty(outage: Outage, facts: _Facts) -> Certainty:
     return Certainty.PROVED if _was_quiet(outage, facts) else outage.certainty
 
 
+def _with_observed(outage: Outage, facts: _Facts) -> Outage:
+    """Return an unproved outage with the voters that have shown it throughout."""
+    voters = facts.evidence.voters
+    reporting = voters & {*facts.evidence.valid, *facts.verdict.blocked}
+    observed = reporting.intersection(outage.observed) or reporting
+    return replace(outage, observed=tuple(sorted_names(observed)), unobserved=tuple(sorted_names(voters - observed)))
+
+
 def _was_quiet(outage: Outage, facts: _Facts) -> bool:
     """Return whether no write has turned up since an outage began, and enough members report to know of any."""
     evidence, highest = facts.evidence, facts.history.highest
@@ -337,7 +344,10 @@ def _was_quiet(outage: Outage, facts: _Facts) -> bool:
 
 
 def _is_crawling(outage: Outage, facts: _Facts) -> bool:
-    """Return whether many entries waited, and no member has applied more than the one that blocked it."""
+    """Return whether many entries waited, and no member has applied more than the one that blocked it.
+
+    That happens in an overloaded etcd, where one slow request holds up all others.
+    """
 
     def applied_by(node: str, at_ns: int) -> int:
         statuses = statuses_of(facts.evidence, node)

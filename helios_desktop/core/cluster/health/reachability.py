@@ -74,7 +74,7 @@ def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) 
 
 def _checked_ns(member: MemberHealth) -> int:
     """Return the time of the report that shows a member's state; 0 if there is none."""
-    return (member.reason and member.reason.at_ns) or 0
+    return member.absent_ns or (member.reason and member.reason.at_ns) or 0
 
 
 def _is_lost_from_start(node: str, evidence: Evidence) -> bool:

@@ -35,8 +35,8 @@ def _witness_report(member: MemberFacts) -> Observation | None:
     return None if member.contact is None else member.contact.observation
 
 
-def _latest_report(member: MemberFacts) -> Observation | None:
-    return member.evidence.latest_report
+def _failure(member: MemberFacts) -> Observation | None:
+    return member.failure
 
 
 def _nothing(_member: MemberFacts) -> None:
@@ -69,7 +69,7 @@ _UNANSWERED: Final = "is leader, but gets no responses"
 _LEFT_OUT: Final = "has no leader although the others have one"
 _RUNNING: Final = "reports that it is running"
 CASES: Final = (
-    Case("silent", lambda m: m.silent, _UNREACHABLE, "does not respond", _latest_report, lambda m: m.silent_since_ns),
+    Case("silent", lambda m: m.silent, _UNREACHABLE, "is not responding", _failure, lambda m: m.silent_since_ns),
     # --- The leader
     Case(
         "unanswered_leader",
@@ -85,14 +85,14 @@ CASES: Final = (
         lambda m: m.is_leader,
         _REACHABLE,
         "is leader{m.in_term}",
-        lambda m: _own_report(m) if m.valid else _latest_report(m),
+        lambda m: _own_report(m) if m.valid else m.evidence.latest_report,
     ),
     # --- Its own server reports a loss
     Case(
         "reported_stopped",
         lambda m: m.observer and is_reported_stopped(m.observer),
         _UNREACHABLE,
-        "is stopped, according to its own gateway",
+        "is down, according to its own gateway",
         since_ns=lambda m: m.report.reported_ns,
     ),
     Case(
@@ -140,7 +140,7 @@ CASES: Final = (
         lambda m: m.contact_lost_ns,
     ),
     Case("responding", lambda m: m.responds_to_witness, _REACHABLE, "responds to {m.witness}", _witness_report),
-    # --- Its own statuses show that it is left out, and no peer can say more
+    # --- Its own statuses show that it is left out, and no peer can say more. These overlap: the first gives the words.
     Case(
         "in_old_term",
         lambda m: m.do_statuses_decide and m.is_in_old_term,
@@ -188,7 +188,7 @@ CASES: Final = (
         lambda m: m.has_never_started,
         _UNREACHABLE,
         "was added, but has not been started",
-        _latest_report,
+        _failure,
         lambda m: m.joined_ns,
     ),
     Case(
@@ -212,15 +212,15 @@ CASES: Final = (
         lambda m: m.has_process_ended or (m.is_replaced_leader and m.is_refusing),
         _UNREACHABLE,
         "refuses connections",
-        _latest_report,
+        _failure,
         lambda m: m.last_sign_ns,
     ),
     Case(
         "replaced_leader",
         lambda m: m.is_replaced_leader,
         _UNREACHABLE,
-        "stopped reporting, and was replaced as leader",
-        _latest_report,
+        "is not responding, and was replaced as leader",
+        _failure,
         lambda m: m.last_sign_ns,
     ),
     Case(
@@ -256,6 +256,8 @@ def assess_member(member: MemberFacts) -> MemberHealth:
     case = next((case for case in CASES if case.holds(member)), _UNREPORTED)
     reachability = _UNREACHABLE if case.may_hang and member.seems_to_hang else case.reachability
     level, since_ns = _LEVELS.get(reachability, Health.DEGRADED), case.since_ns(member)
+    # An absence is confirmed by each report of the others, although that says nothing about this member.
+    confirmed_by = member.evidence.latest_report if case.shown_by is _failure else None
     return MemberHealth(
         member.node,
         _role(member, reachability),
@@ -263,6 +265,7 @@ def assess_member(member: MemberFacts) -> MemberHealth:
         Reason.of_member(member.node, case.text.format(m=member), level, case.shown_by(member)),
         None if since_ns is None else max(since_ns, member.earliest_loss_ns),
         is_begin_seen=case.is_begin_seen,
+        absent_ns=0 if confirmed_by is None else confirmed_by.received_ns,
         silence=member.silence,
         other_role=member.report.other_role if member.valid else "",
     )

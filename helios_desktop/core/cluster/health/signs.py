@@ -199,7 +199,7 @@ def why_blocked(evidence: Evidence, node: str) -> str:
     """
     observer, statuses = evidence.observers[node], statuses_of(evidence, node)
     if is_reported_stopped(observer):
-        return "is stopped"
+        return "is down"
     measurements = evidence.measurements(node)
     if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
         is_own_fault = _was_late(evidence) and not measured_twice(evidence, node, "pending")

@@ -5,43 +5,68 @@ The nodes can also have been frozen, so a withdrawal does not say that writes wo
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.writes import WriteVerdict
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import CALM_NS, Certainty, Outage
 from helios_desktop.core.model.timestamps import NS
 
+_MAX_WITHDRAWN: Final = 100
 _RETURN_NS: Final = 12 * NS
 """A node that is back can commit before the monitor has found it. Our choice: two attempts to connect, 5 s apart."""
 
 
-def without_unsupported_guesses(
-    evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, outages: tuple[Outage, ...]
-) -> tuple[Outage, ...]:
-    """Return `outages` without those that are withdrawn now.
+def withdraw_guesses(
+    state: ClusterState, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict
+) -> ClusterState:
+    """Move the guesses that nothing supports from `state.outages` to `state.withdrawn_outages`.
 
-    That is only possible until `CALM_NS` after the members were silent, because a closed incident never changes.
+    Only the outages of open incidents count, because a closed incident never changes.
 
     Args:
+        state: Has the result of `update_outages`.
         evidence: The valid reports.
         leadership: The result of `find_leadership`.
         verdict: The result of `judge_writes`.
-        outages: The outages so far, oldest first.
     """
-    recent = (span for span in evidence.state.recent_findings if evidence.now_ns - span.last_ns < CALM_NS)
-    silent_ns = min((span.since_ns for span in recent if span.cause == "silent"), default=None)
-    if silent_ns is None:
-        return outages
 
-    def is_withdrawn(outage: Outage) -> bool:
-        if not outage.is_probable or outage.ended_ns is None or outage.ended_ns < silent_ns:
-            return False
-        if outage.is_leaderless or not _has_same_leader(outage, evidence, leadership):
-            return False  # an election shows that more than a gateway has failed
+    def is_unsupported(outage: Outage) -> bool:
+        has_election = outage.is_leaderless or not _has_same_leader(outage, evidence, leadership)
+        if has_election or _has_restart(outage, state):
+            return False  # more than a gateway has failed
         return _has_committed_while_silent(outage, evidence, verdict) or _have_all_kept_running(outage, evidence)
 
-    kept = tuple(outage for outage in outages if not is_withdrawn(outage))
-    return outages if len(kept) == len(outages) else kept
+    outages = (outage for incident in state.open_incidents for outage in incident.outages)
+    guesses = (outage for outage in outages if outage.is_probable and outage.ended_ns and outage in state.outages)
+    if not (withdrawn := tuple(filter(is_unsupported, guesses))):
+        return state
+    return replace(
+        state,
+        outages=tuple(outage for outage in state.outages if outage not in withdrawn),
+        withdrawn_outages=(*state.withdrawn_outages, *withdrawn)[-_MAX_WITHDRAWN:],
+    )
+
+
+def restore_guesses(state: ClusterState) -> ClusterState:
+    """Move back the withdrawn outages that a restart supports after all: nodes can return before their gateways."""
+    withdrawn = (outage for incident in state.open_incidents for outage in incident.withdrawn_outages)
+    restored = [outage for outage in withdrawn if outage in state.withdrawn_outages and _has_restart(outage, state)]
+    if not restored:
+        return state
+    return replace(
+        state,
+        outages=tuple(sorted((*state.outages, *restored), key=lambda outage: outage.began_ns)),
+        withdrawn_outages=tuple(outage for outage in state.withdrawn_outages if outage not in restored),
+    )
+
+
+def _has_restart(outage: Outage, state: ClusterState) -> bool:
+    starts = filter(None, (observer.report.started_ns for observer in state.observers.values()))
+    # An uptime has whole seconds.
+    return any(outage.began_ns[0] < started.value <= (outage.ended_ns or 0) + NS for started in starts)
 
 
 def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership) -> bool:
@@ -64,7 +89,10 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
     """Return whether the cluster was idle, and each watched voter still has the process that it had before."""
-    watched = filter(evidence.is_watched, evidence.voters)
+    members, long_before_ns = evidence.state.health.members.values(), outage.began_ns[0] - CALM_NS
+    # The cluster had its quorum without these, so they say nothing about the outage.
+    long_lost = {member.id for member in members if member.is_lost and (member.since_ns or 0) < long_before_ns}
+    watched = filter(evidence.is_watched, evidence.voters - long_lost)
     return outage.certainty is Certainty.SUSPECTED and all(
         _has_kept_running(node, outage, evidence) for node in watched
     )

@@ -203,7 +203,7 @@ class _Facts:
         leader = evidence.valid.get(self.leadership.leader or "")
         role = None if leader is None else leader.report.role
         is_new = role is not None and evidence.now_ns - role.at_ns < evidence.cut_off_ns
-        if is_new or not (since_ns and commits.is_commit_overdue(evidence)):
+        if is_new or not since_ns or not (commits.is_commit_overdue(evidence) or self.all_seen_are_blocked):
             return False
         return commits.have_commits_ended(evidence) or not commits.has_committed_since(evidence, since_ns)
 
@@ -376,7 +376,7 @@ _TEXTS: Final = {
     Writes.IDLE: "{quiet}",
     Writes.UNKNOWN: _UNKNOWN,
 }
-_BLOCKED_HERE: Final = "Writes are stopped, unless the other members have a quorum."
+_BLOCKED_HERE: Final = "Writes are stopped, unless the others have a quorum."
 _UNMEASURED: Final = "No writes for {age}. Without metrics, it is unknown whether any are pending."
 _VERDICTS: Final = (
     _Row("refused", lambda f: f.has_alarm, Writes.STOPPED, "Writes are refused."),

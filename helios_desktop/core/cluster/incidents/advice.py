@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
-from helios_desktop.core.model.sentences import members_text, sorted_names
+from helios_desktop.core.model.sentences import members_text, sorted_names, with_noun
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.net.failures import explain
 
@@ -58,23 +58,29 @@ def _fault_steps(
     node = nodes[0] if nodes else ""
     host = hosts.get(node, node)
     words = {
-        "nodes": members_text(nodes) or "the cluster",
+        "nodes": members_text(sorted_names(nodes)) or "the cluster",
+        "is": "are" if len(nodes) > 1 else "is",
         "node": node or "the cluster",
         # All other views have only its name.
         "host": (node if host == node else f"{node} ({host})") or "the cluster",
-        "peers": members_text([hosts[peer] for peer in state.members if peer not in nodes]) or "the other members",
+        "peers": members_text([hosts[peer] for peer in state.members if peer not in nodes])
+        or f"the other {state.noun}s",
         "at": time_text(fault.since_ns),
         "pl": "s" if len(nodes) > 1 else "",
     }
     others = f"its peers {words['peers']}" if len(state.members.keys() - {node}) > 1 else words["peers"]
-    words["ends"] = f"{words['host']} and {others}" if len(nodes) == 1 else "the members"
+    words["ends"] = f"{words['host']} and {others}" if len(nodes) == 1 else f"the {state.noun}s"
     found = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
     if over_ns is None and fault.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
         example = "The commands use {node} only as an example: check each of {nodes}."
         found[0] = found[0]._replace(why=f"{found[0].why} {example}".lstrip())
-    found = [step._replace(what=step.what.format_map(words), why=step.why.format_map(words)) for step in found]
+
+    def filled(template: str) -> str:
+        return with_noun(template, state.noun).format_map(words)
+
+    found = [step._replace(what=filled(step.what), why=filled(step.why)) for step in found]
     return adviser_of(state.observers.values()).complete(found, state, nodes, _period(fault.since_ns, over_ns))
 
 
@@ -142,7 +148,7 @@ def quorum_steps(state: ClusterState) -> Iterator[Step]:
     ]
     if votes is not None and 0 < (missing := votes.quorum - votes.left) < len(lost):
         which = " or ".join(lost) if missing == 1 else f"{missing} of {', '.join(lost)}"
-        yield Step(f"Bring back {which}.", f"A leader needs {votes.quorum} of {votes.voters} votes.")
+        yield Step(f"Bringing back {which} restores the quorum.")
 
 
 def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:

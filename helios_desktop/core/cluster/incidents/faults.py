@@ -167,6 +167,7 @@ def _fault(found: _Candidate, symptoms: Iterable[_Candidate], lost: Iterable[_Ca
         was_leader=first.was_leader,
         detail=measured.detail,
         value=measured.value,
+        variant=measured.variant,
     )
 
 

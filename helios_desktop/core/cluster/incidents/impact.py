@@ -2,12 +2,10 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.leader import election_time_ns
 from helios_desktop.core.cluster.incidents.spans import TickFindings
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.health import Writes
@@ -84,23 +82,18 @@ def _with_more(incident: Incident, found: Iterable[Clue]) -> Incident:
 
 def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
     since_ns, known = incident.since_ns, {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
-    for before, span in pairwise([None, *facts.state.leaderships[-20:]]):
-        if span is None or span.leader in known or (span.elected_ns or 0) < since_ns:
+    for span in facts.state.leaderships[-20:]:
+        if span.leader in known or (span.elected_ns or 0) < since_ns:
             continue
         observer = facts.evidence.valid.get(span.leader)
         role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None
         term = "" if span.term is None else f" in term {span.term}"
-        what = "was re-elected" if before and before.leader == span.leader else "became leader"
-        is_doubtful = role is None and not all(known.is_proved for known in incident.outages)
-        if is_doubtful or election_time_ns(facts.state, span) is None:
-            what = "was first seen as leader"  # the others can have elected it long before
         yield Clue(
             kind=ELECTED_CLUE,
             node=span.leader,
             at_ns=span.elected_ns or span.since_ns,
             text=f"{span.leader} reports that it leads{term}." if role else "",
             message=role.observation if role else None,
-            mark=f"{span.leader} {what}",
         )
 
 

@@ -80,7 +80,7 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         duration=sign + length_text(since_ns, until_ns) if has_duration and until_ns > since_ns else "",
         state=state,
         what=as_sentence(what, *incident.nodes),
-        writes=as_sentence(outage) if outage else _other_effect(shown),
+        writes=as_sentence(outage, *incident.names) if outage else _other_effect(shown),
         sentence=shown.sentence,
         summary=one_line(shown.summary("")),
     )
@@ -120,7 +120,7 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
 def _other_effect(incident: Incident) -> str:
     """Return what happened to writes if no outage is over."""
     if incident.outage is not None and incident.over_ns is None:
-        return as_sentence(incident.outage.phrase) if incident.outage.ended_ns is None else ""
+        return incident.outage.sentence if incident.outage.ended_ns is None else ""
     return incident.writes_text if can_affect_writes(incident) else ""
 
 

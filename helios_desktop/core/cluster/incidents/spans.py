@@ -133,6 +133,7 @@ class TickFindings:
                 was_leader=self.leader_before(since_ns, _NOTICED_NS) == node,
                 detail=finding.detail,
                 value=finding.value,
+                variant=finding.variant,
             )
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 

@@ -5,9 +5,9 @@ from itertools import chain, groupby, pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Rule
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Ending, Fault, Title, nodes_of
-from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 _MAX_PARTS: Final = 3
@@ -89,20 +89,6 @@ def _by_time(faults: Part) -> Iterator[Part]:
         faults = faults[len(together) :]
 
 
-def simultaneous_faults(part: Part) -> Iterator[Part]:
-    """Yield groups of faults that began and ended within `TOGETHER_NS` of each other.
-
-    Faults that began together but did not all end together are yielded singly, unless their rule has `disturbs`.
-
-    Args:
-        part: Faults with the same cause, oldest first.
-    """
-    for begun in _by_time(part):
-        ends_ns = [fault.until_ns or 0 for fault in begun]
-        is_even = max(ends_ns) - min(ends_ns) < TOGETHER_NS or RULES[part[0].cause].disturbs
-        yield from [begun] if is_even else ([fault] for fault in begun)
-
-
 def _is_one_at_a_time(part: Part) -> bool:
     """Return whether uptimes prove that several members were restarted, each after the one before was back."""
     is_apart = all(first.until_ns and first.until_ns <= second.since_ns for first, second in pairwise(part))
@@ -133,8 +119,13 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
     if earlier:
         is_alone = len(earlier) == len(others) and earlier[-1][0].since_ns + TOGETHER_NS > head[0].since_ns
         text += f"{', and' if is_alone and not is_present_part(head) else '; before that,'} {in_order(earlier)}"
-    more = sum(len(part) for part in parts if part not in shown)
-    return f"{text}, with {plural(more, 'more fault')}" if more else text
+    return text if len(shown) == len(parts) else f"{text}, and more ({sum(map(len, parts))} faults in all)"
+
+
+def rule_of(part: Part) -> Rule:
+    """Return the rule of faults with one cause, in the words of their variant if they all have the same."""
+    variants = {fault.variant for fault in part}
+    return RULES[part[0].cause].worded_for(variants.pop() if len(variants) == 1 else "")
 
 
 def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:
@@ -146,7 +137,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
         is_timed: Include the duration if the faults are over.
         is_leader: Add "the leader" after the member's name.
     """
-    rule, nodes, is_in_turn = RULES[part[0].cause], nodes_of(part), _is_one_at_a_time(part)
+    rule, nodes, is_in_turn = rule_of(part), nodes_of(part), _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
     detail = max(part, key=lambda fault: fault.weight).detail
     if rule.is_planned and not nodes:  # each of them is another change
@@ -160,7 +151,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
         duration=duration and f" {duration}",
         is_leader=is_leader,
     )
-    if all(fault.ending is Ending.REMOVED for fault in part) and rule.ends:
+    if all(fault.ending is Ending.REMOVED for fault in part) and rule.has_end:
         return f"{text}, until {'it was' if len(nodes) == 1 else 'they were'} removed"
     return f"{text}, one at a time" if is_in_turn else text
 

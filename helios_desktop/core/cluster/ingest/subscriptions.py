@@ -40,7 +40,9 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
     members = {node: MemberHealth(node, role=_pushed_role(observers.get(node))) for node in state.members}
     if since_ns is not None:
         return ClusterHealth(
-            headline="Status is turned off", detail="Health is unknown until you turn it on.", members=members
+            headline="Status is turned off",
+            detail="Until you turn it on, health is unknown, and an outage raises no alert.",
+            members=members,
         )
     is_waiting = state.now_ns - resumed_ns <= STALE_AFTER_NS and any(
         observer.connection.phase in RECEIVING

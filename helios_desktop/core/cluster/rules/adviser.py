@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.rules.commands import address_arguments, fill, 
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Step
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.sentences import members_text
 
 
 class Adviser:
@@ -43,12 +44,18 @@ class Adviser:
         """
         return ""
 
-    def blind_spot(self, _evidence: Evidence, /) -> str:
-        """Return a text for the user about what cannot be monitored, such as members without metrics.
-
-        The text becomes `ClusterHealth.blind_spot`. It is "" if nothing is missing, and always in this base class.
-        """
-        return ""
+    def blind_spot(self, evidence: Evidence, /) -> str:
+        """Return a text for the user about what cannot be monitored, for `ClusterHealth.blind_spot`; "" for nothing."""
+        if evidence.has_peer_reports or evidence.capabilities.has_hindsight:
+            return ""
+        named = {observer.node for observer in evidence.state.observers.values()}
+        unwatched = [node for node in evidence.state.members if node not in named]
+        if not unwatched or None in named:
+            return ""
+        return (
+            f"Not watched: {members_text(unwatched)}. These servers do not report on their peers, so it is unknown "
+            "whether a node that is not watched has failed, and when."
+        )
 
     def missing_metrics(self, _observer: ObserverState, /) -> str:
         """Return advice for the user about a server that sends a status, but no measurements; "" if there is none."""

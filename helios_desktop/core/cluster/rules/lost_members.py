@@ -5,9 +5,11 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.health.signs import statuses_of, unchanged_statuses
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import is_back
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
+from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
 from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue, Span
 from helios_desktop.core.model.observation import RECEIVING, Cause
@@ -130,3 +132,15 @@ def _proved_cause(lost: Span, observer: ObserverState, others: Sequence[Span]) -
     was_silent = lost.cause == "unreachable" and (observer.freshness.steady_ns or 0) > lost.since_ns
     is_open = not (observer.capabilities.detects_freeze or any(span.is_lost for span in others))
     return "frozen" if was_silent and is_open else ""
+
+
+def standing_index_clues(facts: Facts, kind: str) -> tuple[Clue, ...]:
+    """Return, as a clue of the rule `kind`, the latest status of a member whose commit index stands still, if any."""
+    for node, observer in facts.evidence.valid.items():
+        latest, standing = observer.report.status, unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")
+        if latest is not None and len(standing) > 1 and latest.value.commit_index is not None:
+            role, index = facts.state.role_text(latest.value.role), count_text(latest.value.commit_index)
+            text = f"{node} is {role}; its commit index is still {index}."
+            waited_s = (latest.at_ns - (facts.outage_since_ns or facts.now_ns)) // NS
+            return (Clue(kind=kind, text=text, message=latest.observation, value=waited_s),)
+    return ()

@@ -3,12 +3,13 @@
 Health, incidents, alerts, advice, their descriptions, the graphs and `docs/rules.md` all follow from it.
 """
 
+import dataclasses
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
-from typing import Final, Literal, NamedTuple
+from typing import Final, Literal, NamedTuple, Self
 
 from msgspec.structs import replace
 
@@ -95,11 +96,13 @@ class Variant(NamedTuple):
         why: The explanation of the fault, without a full stop.
         advice: What to do while the fault lasts.
         review: What to do when the fault is over.
+        words: `Rule.label`, `Rule.active` and `Rule.resolved`, for a finding that names this variant.
     """
 
     why: str = ""
     advice: Sequence[Step] = ()
     review: Sequence[Step] = ()
+    words: tuple[str, str, str] | None = None
 
 
 @dataclass(frozen=True)
@@ -178,7 +181,7 @@ class Rule:
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
     members: `{is}`, `{was}`, `{has}`, `{does}`, `{its}`, `{each}`, `{where}`, `{s}` after a verb, and `{pl}` or `{es}`
-    after a noun.
+    after a noun. In `why` and in the advice, “member” becomes “node” for a Helios cluster.
 
     Attributes:
         name: The name of the rule's file, and the `cause` of its findings and incidents.
@@ -191,8 +194,7 @@ class Rule:
         resolved: The sentence of an incident that is over.
         why: The explanation, without a full stop. It is a general truth or a past event, so that it is right during and
             after an incident. `{who}` is the role of the members.
-        begins: The first mark of the incident's timeline, in the past tense.
-        ends: The last mark; "" if the fault has no duration.
+        has_end: False if the fault is a moment, such as a change of the leader.
         advice: What to do while the fault lasts.
         review: What to do when the fault is over; None to use `advice`.
         variants: More specific texts, by the suffix of a clue's kind.
@@ -227,8 +229,7 @@ class Rule:
     active: str
     resolved: str
     why: str
-    begins: str
-    ends: str
+    has_end: bool = True
     advice: Sequence[Step]
     review: Sequence[Step] | None
     variants: Mapping[str, Variant] = field(default_factory=dict, hash=False)
@@ -288,6 +289,13 @@ class Rule:
                 return self.variants[suffix]
         return Variant()
 
+    def worded_for(self, variant: str) -> Self:
+        """Return the rule with the `Variant.words` of a key of `variants`; itself for any other text."""
+        if (words := self.variants.get(variant, Variant()).words) is None:
+            return self
+        label, active, resolved = words
+        return dataclasses.replace(self, label=label, active=active, resolved=resolved)
+
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Evaluate the rule, and return its findings with their cause and their clues. `merge` adds the headlines.
 
@@ -324,6 +332,7 @@ class Rule:
                     since_ns=min(times_ns, default=None),
                     text=first.text if found.text in first.text else f"{first.text} {found.text}",
                     clues=first.clues + found.clues,
+                    variant=first.variant if first.variant == found.variant else "",
                 )
         return [self._with_headline(found) for found in merged.values()]
 
@@ -339,6 +348,7 @@ class Rule:
                 is_probable=condition.is_probable,
                 detail=condition.detail,
                 value=condition.value,
+                variant=condition.variant,
                 clues=self._logged_clues(condition) if facts.evidence.capabilities.has_hindsight else (),
             )
 
@@ -360,10 +370,11 @@ class Rule:
         return replace(found, clues=(clue,))
 
     def _with_headline(self, found: Finding) -> Finding:
-        phrase = self.phrase(
+        rule = self.worded_for(found.variant)
+        phrase = rule.phrase(
             found.nodes, found.detail, is_probable=found.is_probable, is_over=False, duration="", is_leader=False
         )
-        label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if found.is_probable else self.label
+        label = f"Probably {rule.label[:1].lower()}{rule.label[1:]}" if found.is_probable else rule.label
         return replace(found, headline=capitalized(phrase, *found.nodes), label=label)
 
     def phrase(
@@ -401,6 +412,7 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
     is_one = len(nodes) < 2
     return {
         "nodes": members_text(nodes) or "the cluster",
+        "watched": members_text(nodes) or "the watched part of the cluster",
         "detail": detail,
         "probably": "probably " if is_probable else "",
         "is": "is" if is_one else "are",
@@ -411,6 +423,6 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
         "its": "its" if is_one else "their",
         "s": "s" if is_one else "",
         "pl": "" if is_one else "s",
-        "where": f"on {members_text(nodes)}" if nodes else "between members",
+        "where": f"on {members_text(nodes)}" if nodes else "within the cluster",
         "es": "" if is_one else "es",
     }

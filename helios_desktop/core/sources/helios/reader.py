@@ -511,7 +511,10 @@ def _with_start(
         restart = Restart(old.at_ns, old.at_ns - old.value, uptime_ns)
     # A response can show a restart before the next status does.
     if restart is not None and (known is None or known.at_ns <= restart.after_ns):
-        ran_ns = [status.after_ns for status in report.statuses if status.at_ns < started_ns - RESTART_TOLERANCE_NS]
+        # If the uptime is a message of its own, statuses can show that the process ran for longer.
+        is_in_status = report.status is not None and report.status.observation is observation
+        earlier = () if is_in_status and not has_reconnected else report.statuses
+        ran_ns = [status.after_ns for status in earlier if status.at_ns < started_ns - RESTART_TOLERANCE_NS]
         known = Sourced(replace(restart, after_ns=max([restart.after_ns, *ran_ns])), observation)
     return replace(report, started_ns=Sourced(started_ns, observation), restart=known)
 

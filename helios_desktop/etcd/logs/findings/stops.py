@@ -47,8 +47,15 @@ _DETAILS: Final = {
     ProcessEnd.KILLED: "killed or crashed",
     ProcessEnd.MACHINE_LOST: "machine probably lost",
 }
-"""For the ends that “stopped” alone would make sound deliberate."""
-_VARIANTS: Final = {ProcessEnd.CRASHED: "crashed", ProcessEnd.KILLED: "killed", ProcessEnd.MACHINE_LOST: "machine_lost"}
+"""What the logs add to “down”."""
+_VARIANTS: Final = {
+    ProcessEnd.SHUT_DOWN: "shut_down",
+    ProcessEnd.SIGNALLED: "shut_down",
+    ProcessEnd.REMOVED: "shut_down",
+    ProcessEnd.CRASHED: "crashed",
+    ProcessEnd.KILLED: "killed",
+    ProcessEnd.MACHINE_LOST: "machine_lost",
+}
 """The keys of the variants of the rule `stopped`."""
 
 

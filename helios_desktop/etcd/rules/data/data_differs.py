@@ -113,8 +113,6 @@ RULE = Rule(
     active="data differs {where}",
     resolved="data differed {where} ({detail})",
     why="if members have different data, the same request can get different results",
-    begins="The difference was found",
-    ends="The difference was gone",
     advice=(
         Step("Before you change anything, back up each member into a new file.", link=procedures.BACK_UP),
         Step(

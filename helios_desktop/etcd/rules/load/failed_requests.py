@@ -12,6 +12,4 @@ RULE = replace(
     active="requests to {nodes} are failing",
     resolved="requests to {nodes} failed{duration}",
     why="failed requests return errors to clients. No cause was found",
-    begins="Requests began to fail",
-    ends="No more failures were logged",
 )

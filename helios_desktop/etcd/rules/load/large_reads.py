@@ -138,8 +138,6 @@ RULE = Rule(
     active="large reads are {probably}straining {nodes}",
     resolved="large reads {probably}strained {nodes}{duration}",
     why="large reads cost a member a lot of memory and CPU time",
-    begins="The large reads began",
-    ends="The large reads ended",
     advice=(
         _FIND_CLIENT,
         _PAGE,

@@ -88,8 +88,6 @@ RULE = Rule(
     active="watchers are piling up {where}",
     resolved="watchers piled up {where}{duration}",
     why="each watcher takes memory until its client closes it",
-    begins="There were unusually many watchers",
-    ends="They no longer piled up",
     advice=(
         _FIND_CLIENT,
         Step(

@@ -54,8 +54,6 @@ RULE = Rule(
     active="{nodes} {is} {probably}overloaded",
     resolved="{nodes} {was} {probably}overloaded{duration}",
     why="requests have to wait if they arrive faster than a member can apply them",
-    begins="Entries began to queue up",
-    ends="The queue was gone",
     advice=(
         Step(
             "Look for slow requests in the log of {node} since {at}.",

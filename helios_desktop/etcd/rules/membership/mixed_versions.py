@@ -72,8 +72,6 @@ RULE = Rule(
     active="members run different versions ({detail})",
     resolved="members ran different versions{duration} ({detail})",
     why="until an upgrade is finished, a cluster has only the features and the fixes of its oldest member",
-    begins="The versions were found to differ",
-    ends="All members had the same version",
     advice=(
         Step("Compare the versions of all members.", command="{etcdctl} endpoint status --cluster -w table"),
         Step(

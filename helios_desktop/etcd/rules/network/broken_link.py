@@ -103,8 +103,6 @@ RULE = Rule(
     active="links of {nodes} are failing",
     resolved="links of {nodes} failed{duration}",
     why="members with a broken link between them keep running, but cannot reach each other",
-    begins="Links began to fail",
-    ends="All links worked again",
     advice=(
         Step(
             "Check the peer connections of {nodes} for packet loss and firewall rules,",

@@ -24,8 +24,6 @@ RULE = Rule(
     active="{nodes} {is} running, but not taking part",
     resolved="{nodes} {was} running, but not taking part{duration}",
     why="a member takes no part if it responds to the monitor, but not to the leader. No cause was found",
-    begins="Responses to the leader stopped",
-    ends="Responses resumed",
     advice=(
         Step(
             "Check the disk{pl} of {nodes}.",

@@ -74,8 +74,6 @@ RULE = Rule(
     active="{nodes} {is} running out of open files ({detail})",
     resolved="{nodes} {was} running out of open files{duration}",
     why="each connection needs a file descriptor, and a member close to its limit accepts no new client",
-    begins="The open files came close to the limit",
-    ends="There were enough free file descriptors again",
     advice=(
         Step(
             "Find the client that has the most connections to {node}, and restart it.",

@@ -40,8 +40,6 @@ RULE = Rule(
     active="{nodes} {is} {probably}starved of CPU",
     resolved="{nodes} {was} {probably}starved of CPU{duration}",
     why="a member with too little CPU time is late even without using the disk",
-    begins="The delays began",
-    ends="The delays ended",
     advice=(
         Step(
             "Check the load on {host},",

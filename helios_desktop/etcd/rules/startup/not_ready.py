@@ -42,8 +42,6 @@ RULE = Rule(
     active="{nodes} {is} {probably}stuck after a restart",
     resolved="{nodes} {was} {probably}stuck after a restart{duration}",
     why="a restarted member serves no clients until it has loaded its data and joined the others",
-    begins="{nodes} stopped responding",
-    ends="{nodes} responded again",
     advice=(
         Step(
             "Read the log of {nodes} from {at} on.",

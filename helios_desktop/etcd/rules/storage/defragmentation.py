@@ -30,8 +30,6 @@ RULE = Rule(
     active="{nodes} {is} being defragmented",
     resolved="{nodes} {was} defragmented",
     why="a member cannot serve clients while it rewrites its database",
-    begins="The defragmentation began",
-    ends="It was finished",
     advice=(Step("Wait until it is finished.", "Do not defragment another member in the meantime."),),
     review=(Step("If it was not planned, check which job started it.", command=ON_HOST + "journalctl {period}"),),
     graphs=("quota",),

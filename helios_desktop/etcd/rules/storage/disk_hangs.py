@@ -84,8 +84,6 @@ RULE = Rule(
     active="the disk{pl} of {nodes} {probably}hang{s}",
     resolved="the disk{pl} of {nodes} {probably}hung{duration}",
     why="a member that cannot sync its log cannot confirm any write",
-    begins="Log syncs stopped",
-    ends="Log syncs completed again",
     advice=(
         Step(
             "Check whether writes to the disk{pl} of {nodes} complete.",

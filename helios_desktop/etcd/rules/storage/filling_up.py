@@ -26,8 +26,6 @@ RULE = Rule(
     active="the database is filling up",
     resolved="the database was filling up{duration} ({detail})",
     why="a database that keeps growing reaches its quota, and then rejects all writes",
-    begins="The database began to run out of space",
-    ends="It was no longer running out of space",
     advice=(
         COUNT_KEYS._replace(
             what="Find out whether the keys, their values or the history are growing, and stop any client that "

@@ -19,8 +19,6 @@ RULE = Rule(
     active="a flood of keys is {probably}filling the database",
     resolved="a flood of keys was {probably}filling the database{duration} ({detail})",
     why="new keys take space until they are deleted",
-    begins="The database began to run out of space",
-    ends="It was no longer running out of space",
     advice=REMEDIES[KEYS],
     review=(
         CHECK_SIZES,

@@ -118,8 +118,6 @@ RULE = Rule(
     resolved="a compaction {probably}blocked writes {where}{duration}",
     mentions_writes=True,
     why="writes wait during each step in which old versions are deleted",
-    begins="The compaction began",
-    ends="It no longer blocked writes",
     advice=(
         Step("Let it finish.", "After a restart, it would continue. Do not defragment in the meantime."),
         _READ_LOG,

@@ -24,8 +24,6 @@ RULE = Rule(
     active="the database is nearly full",
     resolved="the database was nearly full{duration} ({detail})",
     why="a database that reaches its quota rejects all writes",
-    begins="The database came close to its quota",
-    ends="It was no longer nearly full",
     advice=(
         *FREE_SPACE,
         Step("If the data needs that much space, raise the quota.", "It is the same for all members."),

@@ -68,8 +68,6 @@ RULE = Rule(
     resolved="the cluster ran out of space ({detail})",
     mentions_writes=True,
     why="an alarm blocks all requests except reads and deletes, until it is disarmed",
-    begins="The alarm was raised",
-    ends="The alarm was disarmed",
     advice=(
         Step(
             "Compare the size of each database with its quota.",

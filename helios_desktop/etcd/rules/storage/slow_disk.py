@@ -144,8 +144,6 @@ RULE = Rule(
     active="{nodes} {probably}{has} a slow disk",
     resolved="{nodes} {probably}had a slow disk{duration} ({detail})",
     why="a member waits for its disk before confirming each write",
-    begins="Disk writes became slow",
-    ends="Disk writes were back to normal",
     advice=(
         Step(
             "Find out what else writes to the disk{pl} of {nodes}.",

@@ -52,8 +52,6 @@ RULE = Rule(
     active="{nodes} need{s} a new certificate ({detail})",
     resolved="{nodes} needed a new certificate",
     why="new connections fail once a certificate has expired",
-    begins="The certificate was close to expiry",
-    ends="A new certificate was in use",
     advice=(
         Step(
             "Renew the certificate of {nodes}.",

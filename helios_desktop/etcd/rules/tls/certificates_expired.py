@@ -31,8 +31,6 @@ RULE = Rule(
     active="the certificates of all members have expired",
     resolved="no member had a valid certificate{duration}",
     why="new connections fail once a certificate has expired",
-    begins="The last certificate expired",
-    ends="A new certificate was in use",
     advice=(
         Step("Renew the certificates of all members.", "The peer certificates may be just as old."),
         Step("Do not restart any client until then.", "It could not connect again."),

@@ -12,8 +12,6 @@ RULE = Rule(
     active="TLS handshakes with {nodes} are failing",
     resolved="TLS handshakes with {nodes} failed{duration}",
     why="a TLS handshake often fails because one side does not accept the certificate of the other",
-    begins="Handshakes began to fail",
-    ends="No more failures were logged",
     advice=(
         Step("Check the dates and names in the server certificate{pl} of {nodes}.", "Check the clocks, too."),
         Step(

@@ -12,8 +12,6 @@ RULE = Rule(
     active="{nodes} reject{s} an expired certificate from {detail}",
     resolved="{nodes} rejected an expired certificate from {detail}",
     why="a client or a peer cannot connect with a certificate that has expired",
-    begins="A connection was rejected",
-    ends="Connections were no longer rejected",
     advice=(
         Step(
             "Renew the certificate of the program that connects from there, and restart it.",

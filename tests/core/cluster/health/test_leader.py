@@ -130,7 +130,7 @@ def test_leader_is_known_although_two_other_nodes_claim_one_id() -> None:
     driver.status("node3", "Candidate", node="node2", leader="")
     health = viewed(driver).health
     assert health.leader == "node1"
-    assert health.headline == "Two members claim the id node2"
+    assert health.headline == "Two processes claim the id node2"
 
 
 def test_leader_in_the_status_of_a_candidate_is_ignored() -> None:

@@ -102,7 +102,7 @@ def test_pause_that_one_follower_saw_before_an_election(
     cluster.write(*[0] * quiet_statuses)
     cluster.elect("node3", 2)
     cluster.write(next_writes, 50)
-    assert [outage.is_certain for outage in cluster.state.outages] == [is_certain]
+    assert [outage.is_harmful for outage in cluster.state.outages] == [is_certain]
 
 
 def test_restarts_prove_an_outage_although_the_monitor_is_blind_before_their_uptimes_arrive() -> None:

@@ -123,7 +123,7 @@ def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, caus
     seen = cluster.run(40)
     assert not any("stopped" in health.text or health.level is Health.CRITICAL for health in seen)
     assert {(health.headline, health.writes, health.leader, health.tolerance) for health in seen[12:]} == {
-        (f"{node} does not respond", Writes.WORKING, "node1", None)
+        (f"{node} is not responding", Writes.WORKING, "node1", None)
     }
     assert [level for _at, level in cluster.alerts()] == ["warning"]
 
@@ -133,7 +133,7 @@ def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -
     cluster.fail(THREE[1:])
     seen = cluster.run(40)
     assert not any(health.level is Health.CRITICAL for health in seen)
-    assert (seen[-1].headline, seen[-1].writes) == ("node2 and node3 do not respond", Writes.WORKING)
+    assert (seen[-1].headline, seen[-1].writes) == ("node2 and node3 are not responding", Writes.WORKING)
     cluster.writes = 0
     assert cluster.run(10)[-1].level is Health.CRITICAL
 
@@ -195,14 +195,14 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
     cluster.fail(["node1", "node3"])
     for health in cluster.run(30)[8:]:
         assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.UNKNOWN, None)
-        assert health.text == ("2 of 3 nodes do not respond. Writes are probably stopped: a quorum needs 2 nodes.")
+        assert health.text == ("2 of 3 nodes are not responding. Writes are probably stopped: a quorum needs 2 nodes.")
     assert cluster.alerts() == [(39, "critical")]
     cluster.writes = 50
     assert cluster.run(10)[-1].level is Health.DEGRADED
 
 
 @pytest.mark.parametrize(
-    ("silent", "headline"), [(FIVE[3:], "3 of 5 nodes take no part"), (FIVE[2:], "3 of 5 nodes do not respond")]
+    ("silent", "headline"), [(FIVE[3:], "3 of 5 nodes take no part"), (FIVE[2:], "3 of 5 nodes are not responding")]
 )
 def test_headline_counts_a_member_without_a_leader_if_the_quorum_depends_on_it(
     silent: tuple[str, ...], headline: str
@@ -297,7 +297,7 @@ def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> N
     for _status in range(4):
         driver.status("node1:8080", node="node1", leader="node3")
         driver.wait(5)
-    assert (driver.state.health.headline, driver.state.health.leader) == ("2 of 3 nodes do not respond", None)
+    assert (driver.state.health.headline, driver.state.health.leader) == ("2 of 3 nodes are not responding", None)
 
 
 def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -> None:
@@ -317,9 +317,8 @@ def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> Non
     cluster.silent.add("node2")
     assert not cluster.run(3)[-1].members["node2"].is_lost
     cluster.report("node3")
-    status = cluster.observations[-1]
     member = cluster.run(1)[-1].members["node2"]
-    assert (member.reachability, member.reason and member.reason.evidence) == (Reachability.UNREACHABLE, status)
+    assert (member.reachability, member.reason and member.reason.evidence) == (Reachability.UNREACHABLE, None)
 
 
 def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> None:
@@ -575,7 +574,7 @@ def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
     cluster.run(5)
     for node, uptime in (("node2", "3h"), ("node3", "2h")):
         cluster.frame(_address(node), "uptime", {"current_uptime": uptime})
-    assert cluster.run(2)[-1].headline == "Two members claim the id node2"
+    assert cluster.run(2)[-1].headline == "Two processes claim the id node2"
 
 
 def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_first() -> None:
@@ -592,7 +591,7 @@ def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> 
     cluster = Plain()
     cluster.own["node3"] = {"node_id": third}
     cluster.own["node2"] = {"peers": [*THREE, "node2"]}
-    assert cluster.run(7)[-1].headline == "Two members claim the id node2"
+    assert cluster.run(7)[-1].headline == "Two processes claim the id node2"
 
 
 @pytest.mark.parametrize("uptimes_s", [(7_200, 7_195), (7_200, 1)], ids=["rounded", "just restarted"])

@@ -94,7 +94,7 @@ def test_leader_is_not_blamed_if_its_followers_are_reported_to_be_down() -> None
         driver.frame(node, "error", STOPPED)
     assert [said(judged(driver.state, node, Leadership(False))) for node in THREE[:2]] == [
         ("reachable", "node1 reports that it is running."),
-        ("unreachable", "node2 is stopped, according to its own gateway."),
+        ("unreachable", "node2 is down, according to its own gateway."),
     ]
 
 

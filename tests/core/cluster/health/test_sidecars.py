@@ -15,7 +15,7 @@ def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> 
     cluster = Plain(writes=writes)
     cluster.failing = {"node2"}
     seen = cluster.run(40)
-    assert {(health.level, health.headline) for health in seen[5:]} == {(Health.DEGRADED, "node2 does not respond")}
+    assert {(health.level, health.headline) for health in seen[5:]} == {(Health.DEGRADED, "node2 is not responding")}
     assert "gateway answers" in seen[-1].detail
     assert cluster.alerts() == [(39, "warning")]
 

@@ -86,3 +86,47 @@ def test_uptimes_that_arrive_after_the_incident_has_closed_change_nothing() -> N
     cluster.run(5)
     (row,) = incident_rows(cluster.events)
     assert cluster.state.outages == row.incident.outages != ()
+
+
+def test_second_outage_of_a_busy_cluster_is_not_taken_for_that_of_an_idle_one() -> None:
+    cluster = in_alarm(writes=50)
+    cluster.reconnect(THREE[1:])
+    cluster.write(50)
+    cluster.fail(THREE[1:])
+    cluster.run(60)
+    come_back(cluster, THREE[1:], OLD_UPTIME_S + 65)
+    cluster.write(50, 50, 50)
+    assert len(cluster.state.outages) == 2
+
+
+@pytest.mark.parametrize("late_s", [20, 35, 100])
+def test_withdrawn_outage_is_restored_if_the_nodes_were_back_before_their_gateways(late_s: int) -> None:
+    cluster = in_alarm(writes=50)
+    cluster.writes = 50
+    cluster.run(late_s)
+    assert not cluster.state.outages
+    come_back(cluster, THREE[1:], late_s + 1)
+    cluster.run(50)
+    (row,) = incident_rows(cluster.events)
+    (outage,) = cluster.state.outages
+    assert (row.incident.outages, row.incident.withdrawn_outages) == ((outage,), ())
+
+
+def test_guess_is_withdrawn_although_the_monitor_saw_nothing_for_a_while() -> None:
+    cluster = in_alarm()
+    cluster.fail(["node1"])
+    cluster.run(60)
+    come_back(cluster, THREE, OLD_UPTIME_S + 60)
+    cluster.run(10)
+    assert not cluster.state.outages
+
+
+def test_node_that_was_lost_long_before_does_not_support_the_guess() -> None:
+    cluster = running_for_a_day(writes=0)
+    for node in THREE[1:]:
+        cluster.fail([node])
+        cluster.run(60)
+    assert cluster.state.outages
+    come_back(cluster, ["node3"], OLD_UPTIME_S + 80)
+    cluster.run(10)
+    assert not cluster.state.outages

@@ -8,7 +8,7 @@ from tests.support.fold_driver import STOPPED, FoldDriver, three_live
 
 
 def election() -> FoldDriver:
-    """Play a cluster: node1 is stopped, node3 is elected, node1 comes back."""
+    """Play a cluster: node1 is down, node3 is elected, node1 comes back."""
     driver = three_live()
     driver.wait(20)
     driver.beat()

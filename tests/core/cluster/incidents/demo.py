@@ -3,11 +3,11 @@
 from datetime import UTC
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from helios_gateway.simulation.engine.network import NetworkProfile
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.observer import SimulationObserver

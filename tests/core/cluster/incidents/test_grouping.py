@@ -64,7 +64,7 @@ def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
 
 @pytest.mark.parametrize(
     ("lasted_ms", "ended_ms", "text"),
-    [(1_990, 2_010, "0.9 to 2.1 s"), (1_000, 2_100, "up to 2.1 s"), (15_000, None, "at least 14.0 s")],
+    [(1_990, 2_010, "0.9 to 2.1 s"), (1_000, 2_100, "up to 2.1 s"), (15_000, None, "at least 14 s")],
 )
 def test_duration_of_an_outage_contains_the_truth(lasted_ms: int, ended_ms: int | None, text: str) -> None:
     outage = Outage((0, NS), lasted_ms * 10**6, ended_ms and ended_ms * 10**6)

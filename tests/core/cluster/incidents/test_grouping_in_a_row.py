@@ -53,7 +53,7 @@ def test_restarts_in_turn_are_each_a_warning() -> None:
 @pytest.mark.parametrize(
     ("cause", "headline"),
     [
-        (Cause.REFUSED, "c is probably stopped"),
+        (Cause.REFUSED, "c is probably down"),
         (Cause.TIMEOUT, "c is unreachable"),
         (Cause.SSH_UNREACHABLE, "c is unreachable"),
     ],

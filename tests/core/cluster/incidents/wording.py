@@ -3,8 +3,8 @@
 import re
 from collections import Counter
 
-from helios_desktop.core.cluster.incidents.description import IncidentDescription
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.description import IncidentDescription
 
 _PRESENT = re.compile(
     r"\b(is|are|has|does|runs|responds|refuses|reports|waits|gets|takes|needs|blocks|looks|counts|locks|hits|lowers"
@@ -17,7 +17,6 @@ def check_wording(description: IncidentDescription) -> None:
     texts = [
         *told,
         *description.impact,
-        *(mark.what for mark in description.marks),
         *(step.what for step in description.steps),
     ]
     sentences = Counter(item.strip(". ") for text in texts for item in text.split(". ") if item.strip())
@@ -27,7 +26,9 @@ def check_wording(description: IncidentDescription) -> None:
     assert description.why
     times = [line.what.partition(": ")[0] for line in description.evidence]
     assert times == sorted(times)
-    assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), description.text
+    assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join([*texts, *(mark.what for mark in description.marks)])), (
+        description.text
+    )
     assert [mark.at_ns for mark in description.marks] == sorted(mark.at_ns for mark in description.marks)
     assert all(description.range_ns[0] <= mark.at_ns <= description.range_ns[1] for mark in description.marks)
     assert description.range_ns[1] - description.range_ns[0] >= 60 * NS - 1

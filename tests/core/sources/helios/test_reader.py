@@ -419,7 +419,7 @@ def test_leader_that_replicates_to_its_own_id_shares_it_with_another_member() ->
     driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", peers=[{"id": node, "match_index": 100} for node in THREE[:2]])
     driver.wait(1)
-    assert driver.state.health.headline == "Two members claim the id node1"
+    assert driver.state.health.headline == "Two processes claim the id node1"
 
 
 @pytest.mark.parametrize(

@@ -39,5 +39,5 @@ def test_alarm_blames_no_member() -> None:
     cluster = PolledCluster()
     cluster.change("abc", errors=("memberID:2 alarm:CORRUPT ",))
     cluster.run(3)
-    assert cluster.state.health.headline == "Data differs between members"
+    assert cluster.state.health.headline == "Data differs within the cluster"
     assert [(incident.nodes, incident.main.detail) for incident in cluster.incidents] == [((), "alarm for b")]

@@ -96,8 +96,6 @@ RULE = Rule(
     active="leadership is unstable ({detail})",
     resolved="leadership was unstable{duration} ({detail})",
     why="followers that miss heartbeats replace a running leader, and each election interrupts writes",
-    begins="The first election took place",
-    ends="Leadership was stable again",
     advice=(
         Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
         Step(

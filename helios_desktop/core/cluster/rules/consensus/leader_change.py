@@ -21,7 +21,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
     if earlier:
         old, new = earlier[-1].leader, elected[-1].leader
-        detail = f"leadership moved from {old} to {new}" if old != new else f"the members elected {new} again"
+        detail = (
+            f"leadership moved from {old} to {new}" if old != new else f"the {facts.state.noun}s elected {new} again"
+        )
         since_ns = elected[-1].since_ns
         # What led to the election began with the pause of the writes.
         if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
@@ -48,8 +50,7 @@ RULE = Rule(
     active="{detail}",
     resolved="{detail}",
     why="no fault was found that explains it",
-    begins="",
-    ends="",
+    has_end=False,
     advice=(Step("If it was not planned, check the log of the old leader before {at}", "for pauses and timeouts."),),
     review=None,
     graphs=("term",),

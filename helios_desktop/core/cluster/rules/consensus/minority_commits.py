@@ -17,8 +17,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         lost = sum(
             bool(contact.is_lost) for peer, contact in evidence.contacts(leader).items() if peer in evidence.voters
         )
-        detail = f"{len(evidence.voters) - lost} of {len(evidence.voters)} members"
-        text = f"{leader} still commits writes. They are lost if the other members elect a leader of their own."
+        detail = f"{len(evidence.voters) - lost} of {len(evidence.voters)} {facts.state.noun}s"
+        text = f"{leader} still commits writes. They are lost if the others elect a leader of their own."
         kind = "minority_commits:half" if evidence.capabilities.commits_with_half else "minority_commits"
         report = evidence.valid[leader].report.last_report
         clue = Clue(kind=kind, text=f"The commit index of {leader} rose with only {detail}.", message=report)
@@ -35,8 +35,6 @@ RULE = Rule(
     active="the leader commits without a majority ({detail})",
     resolved="the leader committed without a majority{duration} ({detail})",
     why="a write that no majority has stored can be lost in the next election",
-    begins="The first such commit was seen",
-    ends="Such commits ended",
     advice=(
         Step("Bring back the lost members one at a time.", "Together, they could elect a leader without these writes."),
         Step("If they are running, keep clients away from them."),

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
+from helios_desktop.core.model.sentences import plural
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -13,7 +14,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         left = sum(not facts.members[node].is_lost for node in evidence.voters)
         text = "No candidate gets the votes of a majority."
         if left < evidence.quorum:
-            text = f"{left} of {len(evidence.voters)} members can be reached; a leader needs {evidence.quorum}."
+            voters = plural(len(evidence.voters), facts.state.noun)
+            text = f"{left} of {voters} can be reached; a leader needs {evidence.quorum}."
         yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
 
@@ -27,8 +29,7 @@ RULE = Rule(
     active="no leader, writes are stopped",
     resolved="there was no leader",
     why="a cluster has no leader until a candidate gets the votes of a majority. No cause was found",
-    begins="",
-    ends="",
+    has_end=False,
     advice=(
         Step("Check that the members are running and can reach each other.", "A leader needs the votes of a majority."),
         Step("Compare the status of all members.", "", ToolQuery.STATUS),

@@ -6,6 +6,7 @@ Both look the same from here, so this is critical, but does not say that writes 
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import standing_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import members_text, sorted_names
@@ -19,10 +20,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
         is_leaderless = not facts.leadership.exists and any(map(evidence.has_no_leader, blocked))
         doubt = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
         yield Finding(
+            nodes=tuple(sorted_names(blocked)),
             text=facts.writes.text if evidence.valid.keys() & others else f"Writes are stopped, {doubt}.",
             level=Health.CRITICAL,
             since_ns=facts.outage_since_ns,
             detail="no leader" if is_leaderless else "no working leader",
+            clues=standing_index_clues(facts, "no_quorum_seen"),
         )
 
 
@@ -33,11 +36,10 @@ RULE = Rule(
     scope=Scope.EFFECT,
     rank=92,
     label="No leader",
-    active="the members that respond have {detail}",
-    resolved="the members that responded had {detail}",
+    active="{watched} {has} {detail}",
+    resolved="{watched} had {detail}",
     why="members cannot commit writes while a majority is down or cut off from them",
-    begins="",
-    ends="",
+    has_end=False,
     advice=(
         Step("Check from another machine whether the other members are running.", "They may still have a leader."),
         Step("If they are down, bring them back.", "A leader needs the votes of a majority."),

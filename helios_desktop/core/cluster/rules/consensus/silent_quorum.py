@@ -9,6 +9,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.commits import was_busy_at
 from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import standing_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
@@ -26,12 +27,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
     evidence, since_ns = facts.evidence, facts.outage_since_ns or facts.now_ns
     silent = sorted_names(node for node in evidence.voters if facts.members[node].silence)
     lost = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
-    count, what = len(silent), "do not respond" if silent[1:] else "does not respond"
+    count, what = len(silent), "are not responding" if silent[1:] else "is not responding"
     if count < lost and not evidence.lacks_quorum_without(count):
         count, what = lost, "take no part"
     is_observed = was_busy_at(evidence, since_ns) or evidence.valid.keys() <= facts.writes.blocked.keys()
     is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
-    text = f"Writes are probably stopped: a quorum needs {evidence.quorum} nodes."
+    text = f"Writes are probably stopped: a quorum needs {evidence.quorum} {facts.state.noun}s."
     if any(outage.certainty is Certainty.SUSPECTED for outage in facts.state.outages[-1:]):
         do_answer = any(member.silence and member.silence.error for member in facts.members.values())
         text = f"Writes are probably stopped, unless only the gateways {'have failed' if do_answer else 'are down'}."
@@ -41,7 +42,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         level=Health.CRITICAL,
         severity=Severity.CRITICAL if is_due else Severity.WARNING,
         since_ns=since_ns,
-        detail=f"{count} of {len(evidence.voters)} nodes {what}",
+        detail=f"{count} of {len(evidence.voters)} {facts.state.noun}s {what}",
+        clues=standing_index_clues(facts, "silent_quorum"),
     )
 
 
@@ -55,10 +57,9 @@ RULE = Rule(
     active="{detail}",
     resolved="too few nodes responded for a quorum",
     why="a cluster commits nothing while a majority of its members is down",
-    begins="",
-    ends="",
+    has_end=False,
     advice=(
-        Step("Check whether the nodes that do not respond are running.", "Only their gateways may be down."),
+        Step("Check whether the members that are not responding are running.", "Only their gateways may be down."),
         Step("If they are down, bring them back.", "A leader needs the votes of a majority."),
         Step("Do not force a new cluster while the others may be running.", "That would be a split brain."),
     ),

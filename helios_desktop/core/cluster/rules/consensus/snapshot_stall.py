@@ -49,8 +49,6 @@ RULE = Rule(
     resolved="the leader {probably}stalled after a snapshot{duration} ({detail})",
     why="this is a defect of the Go server: after a snapshot its log begins at 1 again, and it commits nothing until "
     "the log has passed the old commit index",
-    begins="The leader took a snapshot",
-    ends="It committed again",
     advice=(
         Step("Do not restart the leader.", "A node of the Go server cannot start from its snapshot."),
         Step("Treat the writes from {at} on as failed.", "Commits resume only after enough further attempts."),

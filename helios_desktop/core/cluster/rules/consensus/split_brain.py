@@ -70,8 +70,6 @@ RULE = Rule(
     active="split brain: {nodes} {each}claim{s} leadership",
     resolved="split brain: {nodes} {each}claimed leadership{duration}",
     why="with two leaders, clients can get different data",
-    begins="A second leader appeared",
-    ends="Only one was left",
     advice=(
         Step("Stop all client writes.", "They may be lost."),
         Step("Back up each member into a new file", "before you restart anything.", link=Procedure.BACK_UP),

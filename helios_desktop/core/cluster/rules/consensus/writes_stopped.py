@@ -31,8 +31,7 @@ RULE = Rule(
     active="writes are stopped",
     resolved="the leader committed nothing",
     why="writes stop if a cluster applies no entries, even with a leader. No cause was found",
-    begins="",
-    ends="",
+    has_end=False,
     advice=(
         Step(
             "Check the disks of all members.",

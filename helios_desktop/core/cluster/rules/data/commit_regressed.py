@@ -57,8 +57,6 @@ RULE = Rule(
     active="the commit index of {nodes} fell below {detail}",
     resolved="the commit index of {nodes} was below {detail}{duration}",
     why="a running process would never lower its commit index, so another one may have responded under its name",
-    begins="The commit index fell",
-    ends="It was back at its previous value",
     advice=(
         Step("Keep all earlier backups, and back up each member into a new file.", link=Procedure.BACK_UP),
         Step("Find out which process is responding as {node},", "and save its log from {at} on."),

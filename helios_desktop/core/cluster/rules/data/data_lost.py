@@ -31,8 +31,7 @@ RULE = Rule(
     active="{nodes} lost data",
     resolved="{nodes} lost data ({detail})",
     why="{who} came back with less data than before",
-    begins="Older data was reported",
-    ends="",
+    has_end=False,
     advice=(
         Step("Keep all earlier backups, and back up each member into a new file.", link=Procedure.BACK_UP),
         Step("If it is the whole cluster, stop writes and look for the old disks.", "New writes cannot be merged."),

@@ -44,8 +44,6 @@ RULE = Rule(
     active="{nodes} {is} not applying entries",
     resolved="{nodes} {was} not applying entries{duration}",
     why="a member that receives entries without applying them has stale data",
-    begins="The applied index stopped rising",
-    ends="Entries were applied again",
     advice=(
         Step(
             "Read the log of {node} since {at}.",

@@ -29,8 +29,6 @@ RULE = Rule(
     active="writes are slow{duration}",
     resolved="writes were slow{duration}",
     why="slow writes make clients wait. No cause was found",
-    begins="Writes became slow",
-    ends="They were fast again",
     advice=(
         Step("Check the load and the disk{pl} of {nodes}.", "", ON_HOST + "iostat -x 1"),
         Step("Look for slow requests in the log from {at} on."),

@@ -38,8 +38,6 @@ RULE = Rule(
     active="{nodes} {has} caught up, and can be promoted",
     resolved="{nodes} {was} ready to be promoted",
     why="a learner has the data, but no vote",
-    begins="The learner joined",
-    ends="It was no longer waiting for promotion",
     advice=(
         Step(
             "Promote {node}.",

@@ -27,11 +27,9 @@ RULE = Rule(
     scope=Scope.CONDITION,
     rank=4,
     label="Duplicate id",
-    active="two members claim the id {nodes}",
-    resolved="two members claimed the id {nodes}{duration}",
+    active="two processes claim the id {nodes}",
+    resolved="two processes claimed the id {nodes}{duration}",
     why="if two processes are configured with one id, what is known about that member is uncertain",
-    begins="A second process claimed the id",
-    ends="Only one was left",
     advice=(
         Step("Find out which processes use the id of {node}.", command=ToolQuery.MEMBER_LIST),
         Step("Give one of them a different id.", "Until then, reports about {node} are uncertain."),

@@ -10,7 +10,7 @@ from helios_desktop.core.model.incident import Clue
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    text = "No quorum agreed to the new member list. Writes that only the dropped members had are lost."
+    text = f"No quorum agreed to the new list. Writes that only the dropped {facts.state.noun}s had are lost."
     for change in facts.state.changes:
         if change.kind == "dropped" and change.node in facts.members:
             # The members were mostly lost long before, which is when the incident began.
@@ -29,8 +29,7 @@ RULE = Rule(
     active="a new cluster was forced, without {nodes}",
     resolved="a new cluster was forced, without {nodes}",
     why="a member was started with the option that forces a new cluster",
-    begins="The member list shrank",
-    ends="",
+    has_end=False,
     advice=(
         Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
         Step("Back up each member into a new file, including the dropped ones.", link=Procedure.BACK_UP),

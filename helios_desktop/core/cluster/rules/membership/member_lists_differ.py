@@ -47,8 +47,6 @@ RULE = Rule(
     active="the member lists differ",
     resolved="the member lists differed{duration}",
     why="member lists differ until a membership change has reached all members",
-    begins="The lists began to differ",
-    ends="They were the same again",
     advice=(
         Step("Compare the member lists.", command=ToolQuery.MEMBER_LIST),
         Step("Check the lag of the member that differs,", "and whether it was removed without being stopped."),

@@ -77,8 +77,7 @@ RULE = Rule(
     active="the membership is changing ({detail})",
     resolved="the membership changed ({detail})",
     why="the cluster agreed on a new member list: {detail}",
-    begins="",
-    ends="",
+    has_end=False,
     advice=(
         Step(
             "Start each new member before the next change.",

@@ -27,8 +27,6 @@ RULE = Rule(
     active="{nodes} {was} added, but {has} {probably}not been started",
     resolved="{nodes} {was} added, but {probably}not started{duration}",
     why="the quorum has to count a new voter even before its first start",
-    begins="The member was added",
-    ends="The member joined",
     advice=(
         Step("Start the new member.", "If it is a voting member, it already counts towards the quorum."),
         Step("If it was added by mistake, remove it again.", link=Procedure.CHANGE_MEMBERS),

@@ -34,8 +34,6 @@ RULE = Rule(
     active="another cluster responds at {detail}",
     resolved="another cluster responded at {detail}",
     why="the addresses of a connection must all belong to one cluster",
-    begins="Another cluster was reported",
-    ends="It was no longer reported",
     advice=(
         Step("Remove the address from this connection.", "Each cluster needs a connection of its own."),
         Step(

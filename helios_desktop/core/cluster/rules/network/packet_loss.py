@@ -62,8 +62,6 @@ RULE = Rule(
     active="packets are {probably}being lost {where}",
     resolved="packets were {probably}lost {where}{duration}",
     why="lost packets delay messages, and a link that drops large packets delivers heartbeats, but not entries",
-    begins="Messages began to get lost",
-    ends="Messages arrived again",
     advice=(
         Step("Measure the packet loss between {ends}.", command="ping -c 50 -i 0.2 {host}"),
         Step(

@@ -30,8 +30,6 @@ RULE = Rule(
     active="{nodes} {is} {probably}partitioned",
     resolved="{nodes} {was} {probably}partitioned{duration}",
     why="a partitioned member keeps running, but is cut off from at least one other member",
-    begins="{nodes} lost contact",
-    ends="{nodes} took part again",
     advice=(
         Step(
             "Check the network from {host} to {peers},",

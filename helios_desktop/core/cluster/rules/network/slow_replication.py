@@ -57,8 +57,6 @@ RULE = Rule(
     active="replication is {probably}slow {where} ({detail})",
     resolved="replication was {probably}slow {where}{duration} ({detail})",
     why="a slow disk or network delays the messages to and from a member",
-    begins="Round trips became slow",
-    ends="New round trips were fast again",
     advice=(
         Step(
             "Measure the delay and the packet loss between {ends}.",

@@ -71,8 +71,6 @@ RULE = Rule(
     active="{nodes} {is} {probably}in a crash loop ({detail})",
     resolved="{nodes} {was} {probably}in a crash loop{duration} ({detail})",
     why="the process{es} of {who} exited repeatedly",
-    begins="The process exited for the first time",
-    ends="It kept running",
     advice=(
         Step(
             "Read the log of {nodes} before each restart, from {at} on.",

@@ -36,8 +36,6 @@ RULE = Rule(
     active="{nodes} {is} {probably}frozen",
     resolved="{nodes} {was} {probably}frozen{duration}",
     why="a frozen process does not respond, although it has not exited",
-    begins="{nodes} stopped responding",
-    ends="{nodes} responded again",
     advice=(
         Step(
             "Check whether {host} responds,", "and whether it is swapping or its disk is hung.", ON_HOST + "vmstat 1 5"

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant, is_back
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import LOST_CLUE, Clue
 
 _REFUSED: Final = "Connection refused: the node or its gateway is down"
 _WITHOUT_STATUS: Final = "The gateway answers, but gets no status from the node"
@@ -18,10 +18,19 @@ _UNANSWERED: Final = "The node or its gateway is down, or cut off"
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
-        if (silence := member.silence) is not None:
-            detail = _WITHOUT_STATUS if silence.error else _REFUSED if silence.is_refused else _UNANSWERED
-            clue = Clue(kind="silent:without_status") if silence.error else None
-            yield replace(loss(member, f"{member.id} does not respond. {detail}.", clue=clue), detail=detail)
+        if (silence := member.silence) is None:
+            continue
+        node, kind = member.id, "silent"
+        if silence.error:
+            kind, detail = "silent:without_status", _WITHOUT_STATUS
+            shown = f"The gateway of {node} sent an error in place of the status."
+        elif silence.is_refused:
+            detail, shown = _REFUSED, f"Connection to {node} refused."
+        else:
+            detail, shown = _UNANSWERED, f"Connection to {node} failed."
+        found = loss(member, f"{node} is not responding. {detail}.")
+        failure = [Clue(kind=kind, node=node, text=shown, message=found.evidence)] if found.evidence else []
+        yield replace(found, detail=detail, clues=(*failure, Clue(kind=LOST_CLUE, node=node)))
 
 
 def _responds(facts: Facts, node: str) -> bool:
@@ -29,27 +38,27 @@ def _responds(facts: Facts, node: str) -> bool:
     return is_back(facts, node) or (node in facts.evidence.observers and facts.evidence.observers[node].is_excused)
 
 
+_IS_RUNNING: Final = Step("Check whether {nodes} {is} running.")
 RULE = Rule(
     name="silent",
     condition=_find,
     reads="the monitor's own connections",
     rank=43,
     label="Not responding",
-    active="{nodes} {does} not respond",
-    resolved="{nodes} did not respond{duration}",
-    why="either the node{pl} of {who} or only {its} gateway{pl} stopped responding. No server reports on its peers, "
-    "so no report shows which",
-    begins="{nodes} stopped responding",
-    ends="{nodes} responded again",
+    active="{nodes} {is} not responding",
+    resolved="{nodes} {was} not responding{duration}",
+    why="these servers do not report on their peers, so a member that is down looks the same as a gateway that is down",
     advice=(
-        Step("Check that {nodes} and the gateway are running.", command="ping -c 3 {host}"),
-        Step("If they are, check the network and any proxy between this machine and {host}."),
+        _IS_RUNNING,
+        Step("If a member is running, check its gateway and the network to it.", command="ping -c 3 {host}"),
     ),
-    review=(Step("Check whether the node or only its gateway was down at {at}.", "", ON_HOST + "journalctl {period}"),),
+    review=(
+        Step("Check whether the member or only its gateway was down at {at}.", "", ON_HOST + "journalctl {period}"),
+    ),
     variants={
         "without_status": Variant(
             "the gateway{pl} of {who} answered, but sent errors in place of {its} status",
-            (Step("Check whether {nodes} can be reached from the gateway, and whether the process is running."),),
+            (_IS_RUNNING, Step("If a member is running, look in its gateway's log for why there is no status.")),
         )
     },
     can_see=_responds,

@@ -42,7 +42,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             continue  # only its gateway may be down
         if observer.report.stopped is not None:
             clue = Clue(kind="stopped:reported", message=observer.report.stopped)
-            yield loss(member, f"The gateway of {node} reports that it is stopped.", clue=clue)
+            yield loss(member, f"The gateway of {node} reports that it is down.", clue=clue)
         elif is_closed(observer) or _is_retrying(facts, node, observer):
             clue = Clue(kind="stopped", message=observer.connection.changed)
             yield loss(member, f"{node} refuses connections.", is_probable=True, clue=clue)
@@ -83,7 +83,7 @@ def _has_no_status(observer: ObserverState) -> bool:
 
 
 _START: Final = Step("Start {nodes}.")
-_READ_LOG: Final = Step("Look in the log of {host} for why it stopped, around {at}.")
+_READ_LOG: Final = Step("Look in the log of {host} for why it went down, around {at}.")
 _FIND_EXIT: Final = Step(
     "Find out whether its process or its machine ended, around {at}.",
     "The journal of its service has the signal or the exit code, unless the machine went down.",
@@ -100,11 +100,10 @@ _FIND_KILL: Final = Step(
 )
 _AFTER_CRASH: Final = (_FIND_CRASH, _FIND_KILL)
 _VARIANTS: Final = {
-    "reported": Variant(
-        "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported", (_START, _READ_LOG), (_READ_LOG,)
-    ),
+    "reported": Variant("{who} {was} not running, as {its} gateway{pl} reported", (_START, _READ_LOG), (_READ_LOG,)),
     "crashed": Variant("the process{es} of {who} crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
     "killed": Variant("the process{es} of {who} {was} killed or crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
+    "shut_down": Variant(words=("Stopped", "{nodes} {is} stopped", "{nodes} {was} stopped{duration}")),
     "machine_lost": Variant("the machine{pl} of {who} {was} probably lost"),
 }
 
@@ -113,13 +112,11 @@ RULE = Rule(
     condition=_find,
     reads="the contact between the leader and each member, its uptime, and the monitor's own connections",
     rank=20,
-    label="Stopped",
-    active="{nodes} {is} {probably}stopped",
-    resolved="{nodes} {was} {probably}stopped{duration} ({detail})",
+    label="Down",
+    active="{nodes} {is} {probably}down",
+    resolved="{nodes} {was} {probably}down{duration} ({detail})",
     is_detail_of_one=True,
     why="the process{es} of {who} {probably}ended, or {its} machine{pl} went down",
-    begins="{nodes} stopped responding",
-    ends="{nodes} responded again",
     advice=(_START, _FIND_EXIT, _FIND_KILL),
     variants=_VARIANTS,
     doubt="If the process is running, a firewall is rejecting its connections.",

@@ -26,8 +26,6 @@ RULE = Rule(
     resolved="{nodes} took no part{duration} ({detail})",
     is_detail_of_one=True,
     why="{who} reported a state that Helios Desktop does not know, and did not follow the leader",
-    begins="{nodes} stopped taking part",
-    ends="{nodes} took part again",
     advice=(Step("Look in the log of {node} for why its state changed, around {at}.", command=ON_HOST + "{log}"),),
     review=None,
     explains=SILENCE | {"partitioned"},

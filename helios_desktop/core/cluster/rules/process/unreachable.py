@@ -23,8 +23,6 @@ RULE = Rule(
     active="{nodes} {is} unreachable",
     resolved="{nodes} {was} unreachable{duration}",
     why="a member that does not respond is either down or cut off. No report has shown which",
-    begins="{nodes} stopped responding",
-    ends="{nodes} responded again",
     advice=(
         Step("Check that {nodes} and the machine are running.", command="ping -c 3 {host}"),
         Step("If they are, check the network to {peers},", "in both directions."),

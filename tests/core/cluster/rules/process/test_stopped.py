@@ -33,7 +33,7 @@ def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
     cluster.run(5)
     assert cluster.state.health.level is Health.CRITICAL
-    assert cluster.state.health.headline == "a, b and c are probably stopped"
+    assert cluster.state.health.headline == "a, b and c are probably down"
 
 
 def test_incident_has_the_fewest_votes() -> None:

@@ -4,23 +4,22 @@ It needs only the incident, which its events carry, so it is the same hours late
 the full ones. A view shortens them in sentences, but never in commands.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents import advice
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
 from helios_desktop.core.cluster.incidents.title import (
     TOGETHER_NS,
     Part,
     duration_of,
     parts_of,
-    phrase,
-    simultaneous_faults,
 )
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import Graph, Rule, Step, sentence_words
+from helios_desktop.core.cluster.rules.rule import HEALTH, Graph, Rule, Step, sentence_words
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import Zone, age_text, day_text, length_text, time_text
@@ -30,6 +29,7 @@ from helios_desktop.core.model.incident import (
     LOST_CLUE,
     NOTICEABLE_S,
     WITHDRAWAL,
+    Certainty,
     Clue,
     Ending,
     Incident,
@@ -37,20 +37,20 @@ from helios_desktop.core.model.incident import (
     nodes_of,
 )
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
-from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, sorted_names, with_noun
 from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.timeline.faults import rows_of_incident
+from helios_desktop.core.timeline.grouping import group_repeats, most_important
+from helios_desktop.core.timeline.row import Row, RowKind
 
 MIN_RANGE_NS: Final = 60 * NS
-MAX_MARKS: Final = 9
+MAX_MARKS: Final = 30
 MAX_EVIDENCE: Final = 4
 
 _COMMITS: Final = "commit_rate"
 _BETWEEN_MEMBERS: Final = ("lag", "latency", "round_trip")
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
-_LAST_MARKS: Final[Mapping[Ending | None, str]] = {
-    Ending.REMOVED: "{nodes} {was} removed from the cluster",
-    Ending.RESTARTED: "{nodes} {was} back after a restart",
-}
+_OUTAGE_CLUES: Final = frozenset({"silent_quorum", "no_quorum_seen"})
 
 
 class Statement(NamedTuple):
@@ -140,15 +140,15 @@ class IncidentDescription:
         """The whole description as plain text, for a chat or a ticket."""
         sections = {
             "Impact on writes": [_joined(*self.impact)],
-            "Timeline": [f"{time_text(at_ns, self.zone)} {_joined(what, more)}" for at_ns, what, more in self.marks],
-            "Evidence": [f"{_joined(line.what, line.more)}\n    {line.citation}".rstrip() for line in self.evidence],
             "What to do": [
                 f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps
             ],
+            "What happened": [f"{time_text(at_ns, self.zone)} {_joined(*texts)}" for at_ns, *texts in self.marks],
+            "Evidence": [f"{_joined(line.what, line.more)}\n    {line.citation}".rstrip() for line in self.evidence],
         }
-        parts = [f"{_joined(self.title, self.duration)}\n{self.period}", self.why]
+        parts = [f"{_joined(self.title, self.duration)}\n{self.period}"]
         parts += ("\n- ".join([heading, *lines]) for heading, lines in sections.items() if lines)
-        return "\n\n".join(filter(None, parts)) + "\n"
+        return "\n\n".join(filter(None, [*parts, self.why])) + "\n"
 
 
 def _joined(what: str, more: str) -> str:
@@ -156,7 +156,7 @@ def _joined(what: str, more: str) -> str:
 
 
 def describe_incident(
-    incident: Incident, state: ClusterState, zone: Zone, last_ns: EpochNs | None = None
+    incident: Incident, state: ClusterState, zone: Zone, last_ns: EpochNs | None = None, elections: Iterable[Row] = ()
 ) -> IncidentDescription:
     """Return the description of an incident. This reads no file, and is fast.
 
@@ -166,6 +166,7 @@ def describe_incident(
         state: The current state, or any other that knows the addresses of the members.
         zone: The time zone for the times in the texts.
         last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
+        elections: The result of `Timeline.elections`. Those of the incident are among its marks.
     """
     incident = _latest_version(incident, state)
     is_open = any(incident is known for known in state.open_incidents)
@@ -177,8 +178,9 @@ def describe_incident(
     title = (incident.title.present if is_lasting else incident.title.past).removesuffix(f" ({incident.main.detail})")
     steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
     parts = parts_of([fault for fault in incident.faults if fault.cause in RULES])
-    has_end = rule is None or bool(rule.ends) or len(parts) > 1
+    has_end = rule is None or rule.has_end or len(parts) > 1
     has_duration = has_end and _has_own_duration(incident, parts)
+    impact = _present_impact(incident, state, zone) if is_lasting else None
     return IncidentDescription(
         incident=incident,
         title=capitalized(title, *incident.nodes),
@@ -188,11 +190,13 @@ def describe_incident(
         + _status(incident, is_open=is_open),
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
-        why="" if rule is None else _why(incident, rule, is_lasting=is_lasting),
-        impact=_impact(incident, until_ns - since_ns, is_lasting=is_lasting),
-        marks=_marks(incident, parts),
+        why="" if rule is None else _why(incident, rule, state.noun, is_lasting=is_lasting),
+        impact=impact or _impact(incident, until_ns - since_ns, is_lasting=is_lasting),
+        marks=_marks(
+            incident_row(incident, until_ns if is_open else last_ns or since_ns, is_open=is_open), elections, zone
+        ),
         evidence=_evidence(incident, state, zone),
-        steps=(*(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps),
+        steps=(*steps[:1], *(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps[1:]),
         graphs=() if incident.is_logged else _graphs(incident, parts, state),
         is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
         zone=zone,
@@ -219,9 +223,9 @@ def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
     return len(parts) <= 1 and not (is_outage or incident.is_countdown)
 
 
-def _words(part: Part) -> dict[str, str]:
+def _words(part: Part, noun: str) -> dict[str, str]:
     nodes, main = nodes_of(part), max(part, key=lambda fault: fault.weight)
-    who = {0: "the cluster", 1: "the leader" if main.was_leader else "the member"}.get(len(nodes), "the members")
+    who = {0: "the cluster", 1: "the leader" if main.was_leader else f"the {noun}"}.get(len(nodes), f"the {noun}s")
     return sentence_words(nodes, main.detail, is_probable=main.is_probable) | {"who": who}
 
 
@@ -263,24 +267,41 @@ def _status(incident: Incident, *, is_open: bool) -> str:
 # --- Panel ------------------------------------------------------------------------------------------------------------
 
 
-def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
+def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
     part = incident.alike(incident.main)
-    words, nodes = _words(part), nodes_of(part)
+    words, nodes = _words(part, noun), nodes_of(part)
     if nodes and nodes != incident.nodes:
         words["who"] = words["nodes"]
-    why = as_sentence((rule.variant(incident.clues, nodes).why or rule.why).format_map(words), *nodes)
+    why = as_sentence(with_noun(rule.variant(incident.clues, nodes).why or rule.why, noun).format_map(words), *nodes)
     votes, outage = incident.votes, incident.outage
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
     is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
+    is_loss = is_loss and incident.cause != "silent"  # such a member may have voted all along
     if votes is not None and is_loss and votes.left < votes.quorum and (outage is None or outage.is_proved):
         cause = "That" if len(part) == len(incident.faults) else "At their worst, the faults"
         return f"{why} {cause} left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
-    if any(fault.was_leader for fault in part) and incident.new_leader not in (None, *incident.nodes):
-        return f"{why} The other members elected a new leader."
     was_close = votes is not None and votes.left == votes.quorum < votes.voters
     if is_loss and was_close and not (outage or incident.saw_outage or is_lasting):
         return f"{why} One more failure would have stopped writes."
     return why
+
+
+def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
+    """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
+    outage, votes = incident.outage, state.health.votes
+    if outage is None or incident.is_logged or outage.may_be_over:
+        return None
+    if outage.ended_ns is not None:
+        return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
+    since = f"since {time_text(outage.began_ns[1], zone)}{'' if outage.is_begin_seen else ' or earlier'}"
+    observed = f"{capitalized(outage.observed_text, *outage.observed)} {'have' if outage.observed[1:] else 'has'}"
+    if outage.certainty is Certainty.LOCAL:
+        return Statement(f"{observed} been unable to write {since}.", "It is unknown whether the others can write.")
+    quorum = "" if votes is None else f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
+    if outage.is_probable:
+        return Statement(f"Writes have probably been stopped {since}.", f"{observed} committed nothing, and {quorum}.")
+    lacks_quorum = votes is not None and votes.left < votes.quorum
+    return Statement(f"Writes have been {outage.verb} {since}.", as_sentence(quorum) if lacks_quorum else "")
 
 
 def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
@@ -291,15 +312,15 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         # Only the seconds count in which it was proved, and the proof takes some.
         parts.append((slow_ns, f"{slow} for at least {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
-        verb = outage.verb if outage.shortest_ns or outage.is_lasting else "possibly paused"
-        where = "" if outage.is_proved else " on the observed members"
+        verb = outage.verb if outage.has_minimum or outage.is_lasting else "possibly paused"
+        where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
         verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
         parts.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
         return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
     if parts:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
-        return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
+        return Statement(what, "" if outage is None else _outage_note(outage, incident))
     return _unmeasured_impact(incident, is_lasting=is_lasting)
 
 
@@ -310,7 +331,7 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
     if incident.withdrawn_outages:
         return Statement("Unknown.", WITHDRAWAL)
     if incident.cause == "stopped" and not incident.main.is_probable and votes is not None and not votes.left:
-        return Statement("Stopped while no member was running.")
+        return Statement("Stopped while the whole cluster was down.")
     if incident.is_logged and votes is not None and votes.left < votes.quorum:
         return Statement("Probably stopped.", "Too few members were left for a quorum.")
     if incident.is_logged:
@@ -334,11 +355,13 @@ def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: 
     return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
 
 
-def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str:
+def _outage_note(outage: Outage, incident: Incident) -> str:
+    if outage.is_probable:
+        return "Nothing was committed while a quorum was not responding."
     if not outage.is_proved:
         return "It is unknown whether the others could write."
     if outage.ended_ns is None:
-        return "They have not recovered yet." if is_lasting and outage.is_lasting else ""
+        return ""
     if incident.outage_count > 1:
         return f"That was the longest of {incident.outage_count} interruptions."
     if incident.is_logged:
@@ -349,50 +372,22 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
         return "The graph counts writes that were committed, but waited to be applied."
     if not outage.is_leaderless or outage.had_leader:
         return ""
-    return "The cluster had no leader." if outage.shortest_ns else "The election happened between two reports."
+    return "The cluster had no leader." if outage.has_minimum else "The reports do not show how long the election took."
 
 
-def _fault_marks(incident: Incident, part: Part) -> Iterator[TimelineMark]:
-    """Yield the beginning and the end of the only kind of fault in an incident."""
-    first, last, rule = part[0], max(part, key=lambda fault: fault.until_ns or 0), RULES[part[0].cause]
-
-    def mark(at_ns: int, template: str) -> TimelineMark:
-        return TimelineMark(at_ns, capitalized(template.format_map(_words(part)), *incident.nodes))
-
-    if first.is_past and first.node:
-        yield mark(first.since_ns, "{nodes} {was} last seen working")
-    elif not first.is_begin_seen:
-        yield TimelineMark(first.since_ns, "First seen;", "it may have begun earlier")
-    elif rule.begins:
-        yield mark(first.since_ns, rule.begins)
-    if last.until_ns and all(fault.until_ns for fault in part) and rule.ends:
-        if last.is_end_seen:
-            yield mark(last.until_ns, _LAST_MARKS.get(last.ending, rule.ends))
-        else:
-            yield TimelineMark(last.until_ns, "Last seen;", "it may have ended later")
-
-
-def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...]:
-    since_ns, outage = incident.since_ns, incident.outage
-    events = [event for part in parts for event in simultaneous_faults(part)]
-    if len(events) == 1:
-        marks = list(_fault_marks(incident, events[0]))
-    else:
-        marks = [
-            TimelineMark(event[0].since_ns, capitalized(phrase(event, is_timed=True), *incident.nodes))
-            for event in (events if len(events) < MAX_MARKS else parts)
-        ]
-    marks += {
-        clue.mark: TimelineMark(max(since_ns, clue.at_ns), clue.mark) for clue in incident.clues if clue.mark
-    }.values()
-    if outage is not None and outage.shortest_ns:
-        where = "" if outage.is_proved else "on the observed members"
-        again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
-        again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
-        for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):
-            if at_ns and at_ns >= since_ns and all(abs(mark.at_ns - at_ns) > NOTICEABLE_S * NS for mark in marks):
-                marks.append(TimelineMark(at_ns, what, where))
-    return tuple(sorted(marks[: max(MAX_MARKS, len(parts))], key=lambda mark: mark.at_ns))
+def _marks(known: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
+    """Return the timeline's rows of an incident and of its elections, and the moments that its rules have marked."""
+    incident = known.incident
+    since_ns = min([incident.since_ns, *(outage.began_ns[0] for outage in incident.outages)])
+    until_ns = (incident.over_ns or known.last_ns) + TOGETHER_NS
+    rows = [row for row in rows_of_incident(known) if row.kind is not RowKind.STEPS]
+    if incident.topic == HEALTH:
+        rows += (row for row in elections if since_ns <= row.at_ns <= until_ns)
+    groups = most_important(group_repeats(rows, zone), MAX_MARKS)
+    marks = [TimelineMark(row.at_ns, row.subject, row.rest) for row, _rows in groups]
+    marked = {clue.mark: clue.at_ns for clue in incident.clues if clue.mark and clue.kind != ELECTED_CLUE}
+    marks += (TimelineMark(max(incident.since_ns, at_ns), f"{text}.") for text, at_ns in marked.items())
+    return tuple(sorted(marks, key=lambda mark: mark.at_ns))
 
 
 def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
@@ -407,6 +402,8 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
     def is_shown(clue: Clue) -> bool:
         if clue.kind != ELECTED_CLUE and incident.nodes and clue.node not in ("", *incident.nodes):
             return False  # about a member that was suspected for a moment
+        if clue.kind in _OUTAGE_CLUES:
+            return clue.message is not None
         if clue.kind == LOST_CLUE:
             return ("stopped:reported", clue.node) not in kinds  # both quote the same report
         if clue.kind == KEPT_RUNNING_CLUE:

@@ -7,9 +7,9 @@ from typing import NamedTuple
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.incidents.description import describe_incident
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.description import describe_incident
 from helios_gateway.simulation.engine.faults import (
     ClusterFault,
     Freeze,

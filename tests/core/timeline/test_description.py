@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.headline import headline_since_ns
-from helios_desktop.core.cluster.incidents.description import IncidentDescription, describe_incident
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from tests.core.cluster.incidents.wording import check_wording
 from tests.support.incidents import incident_of
 from tests.tiers import slow_except
@@ -68,7 +68,7 @@ def test_each_rule_has_a_description(cause: str, nodes: tuple[str, ...]) -> None
 
 @pytest.mark.parametrize(
     ("clue", "words"),
-    [("stopped:crashed", "crashed"), ("stopped:reported", "stopped, as its gateway reported")],
+    [("stopped:crashed", "crashed"), ("stopped:reported", "was not running, as its gateway reported")],
 )
 def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(clue: str, words: str) -> None:
     clues = (Clue(kind=clue, node="n1"),)
@@ -82,17 +82,10 @@ def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(clue: str, words:
 def test_incident_that_is_over_needs_no_state() -> None:
     _truth, (incident,), _state = lab_incidents("power-off-leader")
     description = describe_incident(incident, ClusterState(), UTC)
-    assert description.title == "n1 was stopped"
-    assert (
-        description.why
-        == "The process of the leader ended, or its machine went down. The other members elected a new leader."
-    )
+    assert description.title == "n1 was down"
+    assert description.why == "The process of the leader ended, or its machine went down."
     assert description.impact.what.startswith("Possibly paused for up to 3.1")
-    assert [mark.what for mark in description.marks] == [
-        "n1 stopped responding",
-        "n3 became leader",
-        "n1 was back after a restart",
-    ]
+    assert [mark.what for mark in description.marks] == ["n1, the leader, was down.", "Writes may have paused."]
     assert any(line.message and "has_restarted" in line.message.text for line in description.evidence)
 
 
@@ -119,7 +112,6 @@ def test_cause_that_follows_a_partition_has_its_own_time() -> None:
 def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
     description = describe_incident(incident_of("stopped", ["n3"], NS, 3 * NS, is_past=True), ClusterState(), UTC)
     assert description.duration.startswith("for up to ")
-    assert description.marks[0].what == "n3 was last seen working"
 
 
 def recorded_descriptions(name: str) -> list[IncidentDescription]:
@@ -149,10 +141,10 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
     ("name", "title", "impact"),
     [
         ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
-        ("quota-exceeded", "The cluster ran out of space", "Refused for 39.6"),
-        ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
-        ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was stopped", ""),
-        ("single-killed", "n1 was stopped", "Stopped for 38.8"),
+        ("quota-exceeded", "The cluster ran out of space", "Refused for 39 to"),
+        ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38 to"),
+        ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was down", ""),
+        ("single-killed", "n1 was down", "Stopped for 38 to"),
         ("certificates-expire", "No member had a valid certificate", "Unknown."),
     ],
 )
@@ -192,7 +184,7 @@ def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> N
 
 def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
     description = lab_description("slow-links")
-    assert description.marks[0][1:] == ("First seen;", "it may have begun earlier")
+    assert "It may have begun earlier." in description.marks[0].more
     assert description.duration.startswith("for at least")
     assert "between the members" in description.steps[0].what
     assert description.impact.what.startswith("Slow for")
@@ -200,7 +192,7 @@ def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_
 
 def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
     description = lab_description("single-killed")
-    assert description.marks[0][1:] == ("n1 stopped responding", "")
+    assert description.marks[0][1:] == ("n1, the leader, was down.", "Back at 04:03:16.")
     assert "firewall" not in description.text
 
 
@@ -232,7 +224,7 @@ def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
 
 def test_timeline_of_a_replaced_member_has_each_change() -> None:
     removed, added = recorded_descriptions("replace-member")[0].marks
-    assert (removed.what, added.what) == ("n2 was removed", "n2 was added")
+    assert (removed.what, added.what) == ("n2 was removed.", "n2 was added.")
     assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
 
 
@@ -246,8 +238,8 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
 def test_member_that_is_killed_after_large_reads_has_one_description_with_both() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     description = describe_incident(incident, state, UTC)
-    assert (description.title, description.duration) == ("Large reads strained n2, then n2 was stopped", "")
-    assert [mark.what.split(" for ")[0] for mark in description.marks] == ["Large reads strained n2", "n2 was stopped"]
+    assert (description.title, description.duration) == ("Large reads strained n2, then n2 was down", "")
+    assert [mark.what for mark in description.marks] == ["Large reads strained n2.", "n2 was down."]
     assert "memory" in description.graphs
     assert any("Find the client" in step.what for step in description.steps)
 
