@@ -13,7 +13,8 @@ from click.core import ParameterSource
 
 from helios_desktop.core.config.connection_options import connection_options, endpoint_addresses
 from helios_desktop.core.system.command_line import Group, run_program, write_output
-from helios_desktop.core.system.process import raise_open_files, take_secrets
+from helios_desktop.core.system.open_files import raise_open_files
+from helios_desktop.core.system.process import take_secrets
 from helios_desktop.core.system.terminal import escaped_output
 from helios_desktop.core.system.version import DISTRIBUTION
 from helios_gateway.accounts.user_command import user

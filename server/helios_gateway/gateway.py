@@ -14,10 +14,10 @@ from urllib.parse import quote
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
+from helios_desktop.core.model.endpoints import LOGIN_PATHS
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.system.tasks import Tasks, uninterrupted
 from helios_desktop.core.system.timeouts import wait_at_most
 from helios_gateway.accounts.accounts import Accounts

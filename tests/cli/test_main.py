@@ -31,7 +31,8 @@ from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.qt.app import desktop

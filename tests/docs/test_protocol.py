@@ -11,7 +11,7 @@ from typing import Any, Final, get_args
 
 import pytest
 
-from helios_desktop.core.model.event_types import MESSAGE_TYPES, topic_of
+from helios_desktop.core.model.message_types import MESSAGE_TYPES, topic_of
 from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.subscription import Ignored, Refused, Request, decode_request

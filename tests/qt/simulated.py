@@ -3,9 +3,9 @@
 from typing import Any
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.model.event_types import topic_of
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.model.json_codec import encode
+from helios_desktop.core.model.message_types import topic_of
 from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice

@@ -14,6 +14,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import (
     Cause,
@@ -30,7 +31,6 @@ from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks

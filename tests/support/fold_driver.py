@@ -10,6 +10,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
     Cause,
@@ -20,7 +21,6 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.sources.helios.rest import RestCall
 
 NS = 1_000_000_000
 START_S = 1_800_000_000

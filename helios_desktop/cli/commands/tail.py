@@ -27,7 +27,8 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError, op
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES, Severity
+from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, Severity
+from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.registry import is_message

@@ -42,8 +42,9 @@ from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Outdated
 from helios_desktop.core.model.event import ConnectionEvent, Event, one_line
-from helios_desktop.core.model.event_types import PUSHED
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.message_summaries import message_summary
+from helios_desktop.core.model.message_types import PUSHED
 from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 from helios_desktop.core.model.observation import (
     CONNECTED,
@@ -168,7 +169,7 @@ def _count(
     if update.message is not None and type(body := update.message.body) is ServerError and not body.node_stopped:
         # The state keeps the message as evidence, and goes into every checkpoint.
         kept = observation if len(observation.text) <= _MAX_ERROR_LENGTH else replace(observation, text="")
-        error = Sourced(one_line(body.summary("error")), kept)
+        error = Sourced(one_line(message_summary(body)), kept)
         return update._replace(after=replace(after, error=error))
     return update
 

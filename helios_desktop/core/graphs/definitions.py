@@ -41,8 +41,8 @@ from helios_desktop.core.model.formatting import (
     two_digits,
 )
 from helios_desktop.core.model.messages import MAX_METRICS
+from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import name_order
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 

@@ -40,7 +40,7 @@ from helios_desktop.core.graphs.samples import (
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
-from helios_desktop.core.model.sentences import name_order
+from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
 

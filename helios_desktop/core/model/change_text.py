@@ -12,6 +12,7 @@ from helios_desktop.core.model.event import (
     LeaderLost,
     NodeReach,
     NodeRestarted,
+    fact_summary,
     one_line,
     summary,
 )
@@ -46,7 +47,7 @@ def _words(event: Event, subject: str) -> tuple[str, str]:
     if isinstance(event.body, LeaderChange):
         return _in_term(f"{subject} {'was' if was_leader_already(event) else 'became'} leader", event.body.term)
     words = _words_about_cluster(event.body, subject) or _words_about_contact(event, subject)
-    text = one_line(event.body.summary(event.type))
+    text = one_line(fact_summary(event))
     return words or (text if subject in text else f"{subject}: {text}", "")
 
 

@@ -10,13 +10,16 @@ from typing import Any, Final, get_args
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.model.event_types import SUBSCRIPTIONS, Severity, severity_of
+from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, plain_numbers, two_digits
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.legacy_incident import upgraded_incident, upgraded_outages
+from helios_desktop.core.model.message_summaries import message_summary
+from helios_desktop.core.model.message_types import SUBSCRIPTIONS
 from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
-from helios_desktop.core.model.sentences import members_text, plural, sorted_names
+from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.model.timestamps import NS, EpochNs, timestamp_or_none
 from helios_desktop.core.model.topics import Topic
 
@@ -485,8 +488,13 @@ def summary(event: Event) -> str:
 
     `(by this time)` is appended if `event.follows_gap`.
     """
-    text = event.body.summary(event.type)
+    text = fact_summary(event)
     return one_line(f"{text} {BY_THEN}" if event.follows_gap else text)
+
+
+def fact_summary(event: Event) -> str:
+    """Return the line about an event's body, which is not sanitized for display."""
+    return message_summary(event.body) if isinstance(event.body, Body) else event.body.summary(event.type)
 
 
 def one_line(text: str, most: int = MAX_CHARACTERS) -> str:

@@ -1,6 +1,4 @@
-"""Every type of message and of event, declared once: its name, its severity, and what it means in Raft.
-
-Decoding, subscriptions and their switches, polling and the gateway's AsyncAPI document follow from a `MessageType`.
+"""Every type of event, including messages: its name, its severity, and what it means in Raft.
 
 Sections and figures are those of "In Search of an Understandable Consensus
 Algorithm" (Ongaro and Ousterhout, extended version).
@@ -10,21 +8,6 @@ from enum import IntEnum
 from typing import Final
 
 from msgspec import Struct
-
-from helios_desktop.core.model.messages import (
-    Body,
-    CustomMetrics,
-    Latency,
-    PeerChange,
-    Pong,
-    ServerError,
-    Snapshot,
-    StateChange,
-    Status,
-    Uptime,
-    UptimeHistory,
-)
-from helios_desktop.core.model.topics import Topic
 
 OTHER_CLUSTER: Final = frozenset({"cluster_reset", "unknown_members", "simulation_began"})
 """The events that say that the addresses may lead to another cluster than before."""
@@ -58,165 +41,61 @@ class EventType(Struct, frozen=True):
     synonyms: str = ""
 
 
-class Subscription(Struct, frozen=True):
-    """A topic as users see it.
-
-    Attributes:
-        topic: The topic in the protocol.
-        name: The label of the switch that turns the topic on or off.
-        contents: A few words about what the topic's messages contain.
-    """
-
-    topic: Topic
-    name: str
-    contents: str
-
-
-class MessageType(Struct, frozen=True):
-    """One type of message that a gateway sends. Each message is also an event.
-
-    Attributes:
-        names: The description in the AsyncAPI document, by value of the message's `type`.
-        body: The class into which `data` is decoded.
-        event: The severity and the explanation.
-        subscription: None if the message is always sent. A topic belongs to one message type, and is on by default.
-        is_periodic: The message arrives regularly, even without a change. The journal stores no event for it.
-        is_change: The message reports a change, and would report the change twice if it arrived twice.
-        polled: What to request over REST from a gateway that does not push the topic.
-    """
-
-    names: dict[str, str]
-    body: type[Body]
-    event: EventType
-    subscription: Subscription | None = None
-    is_periodic: bool = False
-    is_change: bool = False
-    polled: tuple[type[Body], ...] = ()
-
-
-_MESSAGES: Final = (
-    MessageType(
-        {
-            "status": 'The documented "Status Update".',
-            "status_update": "A status that was requested. The Go gateway also uses this type for its periodic status.",
-        },
-        Status,
+EVENT_TYPES: Final[dict[str, EventType]] = {
+    **dict.fromkeys(
+        ("status", "status_update"),
         EventType(
             Severity.INFO,
             "The node's own view of the cluster, reported regularly: role, term, log position. No action needed. If "
             "the applied index stays behind the commit index, {node} applies entries too slowly: check its CPU and "
             "disk.",
         ),
-        Subscription(Topic.STATUS, "Status", "Health, roles, terms, lag and commits"),
-        is_periodic=True,
     ),
-    MessageType(
-        {"state_change": 'The documented "State Change".'},
-        StateChange,
-        EventType(
-            Severity.NOTICE,
-            "A node changed role (Raft paper §5.1). A follower without a heartbeat for its election timeout becomes "
-            "a candidate; a leader that sees a higher term steps down. "
-            "If this was not planned, check the log of {node} around {at} for timeouts and pauses.",
-        ),
-        Subscription(Topic.STATE_CHANGES, "State changes", "Elections and role changes"),
-        is_change=True,
+    "state_change": EventType(
+        Severity.NOTICE,
+        "A node changed role (Raft paper §5.1). A follower without a heartbeat for its election timeout becomes "
+        "a candidate; a leader that sees a higher term steps down. "
+        "If this was not planned, check the log of {node} around {at} for timeouts and pauses.",
     ),
-    MessageType(
-        {"peer_change": 'The documented "Peer Change".'},
-        PeerChange,
-        EventType(
-            Severity.NOTICE,
-            "A member was added, promoted or removed, which can change the quorum (Raft paper §6). Make sure this was "
-            "intended. An even number of members tolerates no more failures than one member fewer, and a new member "
-            "counts only once it has caught up.",
-            synonyms="quorum member membership added removed",
-        ),
-        Subscription(Topic.PEER_CHANGES, "Peer changes", "Nodes added or removed"),
-        is_change=True,
+    "peer_change": EventType(
+        Severity.NOTICE,
+        "A member was added, promoted or removed, which can change the quorum (Raft paper §6). Make sure this was "
+        "intended. An even number of members tolerates no more failures than one member fewer, and a new member "
+        "counts only once it has caught up.",
+        synonyms="quorum member membership added removed",
     ),
-    MessageType(
-        {"latency": 'The documented "Latency Update".'},
-        Latency,
-        EventType(
-            Severity.INFO,
-            "Round-trip time of the leader's RPCs to each peer. Heartbeats must be much faster than the election "
-            "timeout, or followers start needless elections (Raft paper §5.6). If one peer is slow, check its disk "
-            "and network. If all are slow, check those of the leader.",
-        ),
-        Subscription(Topic.LATENCY, "Latency", "Latency graphs and slow followers"),
-        is_periodic=True,
-        polled=(Latency,),
+    "latency": EventType(
+        Severity.INFO,
+        "Round-trip time of the leader's RPCs to each peer. Heartbeats must be much faster than the election "
+        "timeout, or followers start needless elections (Raft paper §5.6). If one peer is slow, check its disk "
+        "and network. If all are slow, check those of the leader.",
     ),
-    MessageType(
-        {"uptime": 'The documented "Uptime Update".'},
-        Uptime,
-        EventType(
-            Severity.INFO,
-            "How long the node's process has been running. No action needed. "
-            "If it is shorter than expected, the process restarted: check the log of {node}.",
-        ),
-        Subscription(Topic.UPTIME, "Uptime", "Time since each node started"),
-        is_periodic=True,
-        polled=(Uptime, UptimeHistory),
+    "uptime": EventType(
+        Severity.INFO,
+        "How long the node's process has been running. No action needed. "
+        "If it is shorter than expected, the process restarted: check the log of {node}.",
     ),
-    MessageType(
-        {"snapshot": 'The documented "Snapshot Update".'},
-        Snapshot,
-        EventType(
-            Severity.INFO,
-            "The node saved its state to disk and can now truncate its log up to that index (Raft paper §7). A "
-            "follower that needs truncated entries gets the snapshot instead. Watch size and duration: "
-            "the disk of {node} is busy meanwhile.",
-        ),
-        Subscription(Topic.SNAPSHOT, "Snapshots", "Index, size and duration"),
-        is_change=True,
-        polled=(Snapshot,),
+    "snapshot": EventType(
+        Severity.INFO,
+        "The node saved its state to disk and can now truncate its log up to that index (Raft paper §7). A "
+        "follower that needs truncated entries gets the snapshot instead. Watch size and duration: "
+        "the disk of {node} is busy meanwhile.",
     ),
-    MessageType(
-        {"custom_metrics": 'The documented "Custom Metrics Update", whose data is a flat map of metrics.'},
-        CustomMetrics,
-        EventType(
-            Severity.INFO,
-            "Metrics of the application on top of Raft. Counters only rise and reset to zero on restart; "
-            "gauges go up and down. If a value jumps, first check for leader changes and latency around {at}.",
-        ),
-        Subscription(Topic.CUSTOM_METRICS, "Custom metrics", "Counters and gauges of the application"),
-        is_periodic=True,
-        is_change=True,
-        polled=(CustomMetrics,),
+    "custom_metrics": EventType(
+        Severity.INFO,
+        "Metrics of the application on top of Raft. Counters only rise and reset to zero on restart; "
+        "gauges go up and down. If a value jumps, first check for leader changes and latency around {at}.",
     ),
-    MessageType(
-        {"error": 'The documented "Error".'},
-        ServerError,
-        EventType(
-            Severity.WARNING,
-            "The server reported an error. That alone does not mean that {node} has failed. "
-            "Check the server's log around {at}.",
-        ),
+    "error": EventType(
+        Severity.WARNING,
+        "The server reported an error. That alone does not mean that {node} has failed. "
+        "Check the server's log around {at}.",
     ),
-    MessageType(
-        {"pong": "The response to a JSON ping."},
-        Pong,
-        EventType(
-            Severity.INFO,
-            "The server answered a ping: the connection works. That says nothing about the node behind it. "
-            "No action needed.",
-        ),
-        is_periodic=True,
+    "pong": EventType(
+        Severity.INFO,
+        "The server answered a ping: the connection works. That says nothing about the node behind it. "
+        "No action needed.",
     ),
-)
-"""In the order of the documented API, which is also that of the switches."""
-MESSAGE_TYPES: Final = {name: message for message in _MESSAGES for name in message.names}
-SUBSCRIPTIONS: Final = {
-    message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription
-}
-PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
-PUSHED: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
-"""The bodies that report a change."""
-
-EVENT_TYPES: Final[dict[str, EventType]] = {
-    **{name: message.event for name, message in MESSAGE_TYPES.items()},
     "malformed": EventType(
         Severity.WARNING,
         "A message that could not be parsed; it was ignored. Check the raw text: "
@@ -405,17 +284,6 @@ INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
 """The events that report the beginning, the changes and the end of an incident."""
 PERIODIC_LEFT_OUT: Final = "Periodic messages, like status and latency, are left out."
 """What `tail` and the exports say if they leave out the `PERIODIC_TYPES`."""
-
-
-def topic_of(message_type: str) -> Topic | None:
-    """Return the topic of a message type; None if it is always sent, as unknown types are."""
-    known = MESSAGE_TYPES.get(message_type)
-    return None if known is None or known.subscription is None else known.subscription.topic
-
-
-def types_of(topic: Topic) -> frozenset[str]:
-    """Return the message types of a topic."""
-    return frozenset(name for name in MESSAGE_TYPES if topic_of(name) is topic)
 
 
 def severity_of(event_type: str) -> Severity:

@@ -17,8 +17,7 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
-from helios_desktop.core.model.sentences import name_order, plural, sorted_names
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.timestamps import (
     NS_PER_MS,
     EpochNs,
@@ -48,14 +47,10 @@ Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 
 
 class Body(Struct, frozen=True, gc=False):
-    """The base class for the decoded `data` of a message. Subclasses implement `summary` and `record`.
+    """The base class for the decoded `data` of a message. Subclasses implement `record`.
 
     Do not rename a subclass: recordings contain the class names.
     """
-
-    def summary(self, _event_type: str) -> str:
-        """Return one line of English for the timeline. The argument is `Event.type`, which most bodies ignore."""
-        raise NotImplementedError
 
     def record(self) -> dict[str, object] | None:
         """Return the body as a JSON object with the protocol guide's keys; None for a message without a body.
@@ -147,14 +142,6 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
     std_dev_ms: float | None = None
     error_count: BoundedInt | None = None
     last_error_unix: BoundedInt | None = None
-
-    def summary(self) -> str:
-        """Return the average, the 99th percentile or else the minimum, and the maximum as text."""
-        if not self.count:
-            return UNKNOWN  # without samples, the zeros are not measurements
-        p99 = "" if self.p99_value_ms is None else f", p99 {latency_text(self.p99_value_ms)}"
-        low = f", min {latency_text(self.min_value_ms)}"
-        return f"avg {latency_text(self.avg_value_ms)}{p99 or low}, max {latency_text(self.max_value_ms)}"
 
 
 class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -336,12 +323,6 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
         )
 
 
-def _uptime_text(sent: str) -> str:
-    """Return a Go duration as people read it; any other text unchanged."""
-    duration_ns = parse_duration(sent)
-    return sent if duration_ns is None else age_text(duration_ns)
-
-
 class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
     """Uptime of one node (guide, "Uptime Update"). None means not reported.
 
@@ -371,12 +352,6 @@ class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
             return self.statistics.total_uptime_ms * NS_PER_MS
         return parse_duration(self.total_uptime or "")
 
-    def summary(self, _event_type: str) -> str:
-        """Return a line like `up 3 min 5 s, session 2, 4 h in total`, without the totals that were not reported."""
-        sessions = "" if self.total_sessions is None else f", session {self.total_sessions}"
-        total = "" if self.total_uptime is None else f", {_uptime_text(self.total_uptime)} in total"
-        return f"up {_uptime_text(self.current_uptime)}{sessions}{total}"
-
     def record(self) -> dict[str, object]:
         """Return a JSON object with `current_uptime`, `total_uptime` (duration texts) and `total_sessions`."""
         return {
@@ -393,10 +368,6 @@ class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
     events: Annotated[tuple[UptimeEvent, ...], Meta(max_length=MAX_ITEMS)] = ()
     stats: UptimeStatistics | None = None
     recent_sessions: Annotated[tuple[UptimeSession, ...], Meta(max_length=MAX_ITEMS)] = ()
-
-    def summary(self, _event_type: str) -> str:
-        """Return a line like `uptime history, 3 events`."""
-        return f"uptime history, {plural(len(self.events), 'event')}"
 
     def record(self) -> dict[str, object]:
         """Return a JSON object whose only key, `events`, has the number of events."""
@@ -473,19 +444,6 @@ class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
     duration_ms: BoundedInt | float | None = None
     statistics: SnapshotStatistics | None = None
 
-    def summary(self, _event_type: str) -> str:
-        """Return `snapshot up to index 120` with the term, size and duration if known, or `no snapshot yet`."""
-        if self.index is None:
-            return "no snapshot yet"
-        parts = [f"snapshot up to index {self.index}"]
-        if self.term is not None:
-            parts.append(f"term {self.term}")
-        if self.size_bytes is not None:
-            parts.append(size_text(self.size_bytes))
-        if self.duration_ms is not None:
-            parts.append(f"took {latency_text(self.duration_ms)}")
-        return ", ".join(parts)
-
     def record(self) -> dict[str, object]:
         """Return a JSON object with `index`, `term`, `size_bytes` and `duration_ms`; unknown values are None."""
         return {
@@ -547,11 +505,6 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         if not latest and self.sum is not None and before is not None and before.sum is not None:
             total, count = self.sum - before.sum, self.value - before.value
         return total / count if count >= 1 and math.isfinite(total) else None
-
-    def summary(self, name: str) -> str:
-        """Return the metric's `name` and value, like `queue 12`, or for a histogram `count of duration_seconds 12`."""
-        value = self.value if isinstance(self.value, int) else f"{self.value:g}"
-        return f"count of {name} {value}" if self.is_distribution else f"{name} {value}"
 
 
 class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -636,22 +589,6 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
         peers = [peer for peer in self.peers or () if not isinstance(peer, str)]
         return tuple(sorted(peers, key=lambda peer: peer.id)) if peers else ()
 
-    def summary(self, _event_type: str) -> str:
-        """Return a line like `Follower, term 5, commit 120, leader node1, 2 peers`, without the unknown parts."""
-        parts = [self.state or "state unknown"]
-        if self.term is not None:
-            parts.append(f"term {self.term}")
-        if self.commit_index is not None:
-            parts.append(f"commit {self.commit_index}")
-        if self.last_applied is not None and self.last_applied != self.commit_index:
-            parts.append(f"applied {self.last_applied}")
-        leader = self.leader_id
-        if leader is not None and leader != self.node_id:
-            parts.append(f"leader {leader}")
-        if self.peers is not None:
-            parts.append(plural(len(self.peers), "peer"))
-        return ", ".join(parts)
-
     def record(self) -> dict[str, object]:
         """Return a JSON object with `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.
 
@@ -679,11 +616,6 @@ class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
     new_state: Text
     term: BoundedInt
 
-    def summary(self, _event_type: str) -> str:
-        """Return a line like `Candidate → Leader, term 5`, with `unknown` for a missing role."""
-        term = f", term {self.term}" if self.term else ""
-        return f"{self.old_state or 'unknown'} → {self.new_state or 'unknown'}{term}"
-
     def record(self) -> dict[str, object]:
         """Return a JSON object with `old_state`, `new_state` and `term`. An unknown old state or term is None."""
         return {"old_state": self.old_state or None, "new_state": self.new_state, "term": self.term or None}
@@ -707,10 +639,6 @@ class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
     event: Text | None = None
     action: Text | None = None
     address: Text | None = None
-
-    def summary(self, _event_type: str) -> str:
-        """Return a line like `node4 added`, followed by the address in parentheses if it is known."""
-        return f"{self.peer_id} {self.event_type}" + (f" ({self.peer_address})" if self.peer_address else "")
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `event_type`, `peer_id` and `peer_address` (None if unknown)."""
@@ -739,15 +667,6 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
     total: Stats | None = None
     health_summary: HealthSummary | None = None
 
-    def summary(self, _event_type: str) -> str:
-        """Return one line with the `Stats.summary` per kind of RPC, or else per peer, or `no latency reported`."""
-        by_name = self.aggregated or {
-            name: stats
-            for name, peer in sorted((self.peers or {}).items(), key=lambda item: name_order(item[0]))
-            if (stats := peer.append_entries or peer.aggregated) is not None
-        }
-        return "; ".join(f"{name} {stats.summary()}" for name, stats in by_name.items()) or "no latency reported"
-
     def record(self) -> dict[str, object]:
         """Return a JSON object whose only key, `aggregated`, has the statistics by kind of RPC, or None.
 
@@ -772,14 +691,6 @@ class CustomMetrics(Body, frozen=True, gc=False):
     is_complete: bool = False
     removed: tuple[str, ...] = ()
 
-    def summary(self, _event_type: str) -> str:
-        """Return up to four metrics with values, a count of the rest, and up to four removed names; or `no metrics`."""
-        shown = [metric.summary(name) for name, metric in list(self.metrics.items())[:4]]
-        if len(self.metrics) > len(shown):
-            shown.append(f"{len(self.metrics) - len(shown)} more")
-        shown += [f"{name} removed" for name in self.removed[:4]]
-        return ", ".join(shown) or "no metrics"
-
     def record(self) -> dict[str, object]:
         """Return a JSON object that maps each metric's name to its `type`, `help` and `value`."""
         return {
@@ -803,10 +714,6 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
     lost: BoundedInt | None = None
     node_stopped: bool = False
 
-    def summary(self, _event_type: str) -> str:
-        """Return the server's `error` text, or `error without a message` if the text is empty."""
-        return self.error or "error without a message"
-
     def record(self) -> dict[str, object]:
         """Return a JSON object whose only key, `error`, has the server's text."""
         return {"error": self.error}
@@ -814,10 +721,6 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
 
 class Pong(Body, frozen=True, gc=False):
     """The response to a JSON ping. It has no body."""
-
-    def summary(self, _event_type: str) -> str:
-        """Return `pong`."""
-        return "pong"
 
     def record(self) -> None:
         return None
@@ -831,10 +734,6 @@ class Unknown(Body, frozen=True, gc=False):
     """
 
     raw: str
-
-    def summary(self, _event_type: str) -> str:
-        """Return the raw text of the message, which is not sanitized for display."""
-        return self.raw
 
     def record(self) -> Any:
         """Return the `data` of the message, whatever it is; None if there is none."""
@@ -855,10 +754,6 @@ class Malformed(Body, frozen=True, gc=False):
     reason: str
     raw: str
     message_type: str = ""
-
-    def summary(self, _event_type: str) -> str:
-        """Return why decoding failed, a colon, and the raw text, which is not sanitized for display."""
-        return f"{self.reason}: {self.raw}"
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `reason` (why decoding failed) and `raw` (the received text)."""
@@ -887,5 +782,25 @@ class DecodedFrame(Struct, frozen=True, gc=False):
     seq: BoundedInt | None = None
     prev: BoundedInt | None = None
     unread: tuple[str, ...] = ()
+    simulated: bool = False
+    inferred: bool = False
+
+
+class Envelope(Struct, frozen=True, gc=False, kw_only=True):
+    """The fields of a message except its type and its body. Each has its default if the gateway does not send it.
+
+    Attributes:
+        timestamp: The gateway's time of the message, as unparsed text.
+        boot: The ID of the gateway's process.
+        seq: The number of this message within that process.
+        prev: The `seq` of the previous message for this client, which reveals lost messages.
+        simulated: The message is about a simulated cluster.
+        inferred: The gateway has inferred the message; the node did not send it.
+    """
+
+    timestamp: str = ""
+    boot: str | None = None
+    seq: BoundedInt | None = None
+    prev: BoundedInt | None = None
     simulated: bool = False
     inferred: bool = False

@@ -1,12 +1,10 @@
 """Builds English sentences from phrases, names and counts."""
 
 import re
-from collections.abc import Iterable, Sequence
-from functools import lru_cache
+from collections.abc import Sequence
 from typing import Final
 
 _MAX_NAMES: Final = 4
-_MAX_DIGITS: Final = 20
 
 
 def capitalized(phrase: str, *names: str) -> str:
@@ -17,17 +15,6 @@ def capitalized(phrase: str, *names: str) -> str:
 def as_sentence(phrase: str, *names: str) -> str:
     """Append a full stop, and capitalise the phrase unless it begins with one of the `names`, such as `node1`."""
     return f"{capitalized(phrase, *names)}."
-
-
-@lru_cache(maxsize=1_024)
-def name_order(name: str) -> tuple[str, str]:
-    """Return the key that sorts names by the value of their numbers, so that `node10` comes after `node9`."""
-    return re.sub(r"[0-9]+", lambda number: number[0].zfill(_MAX_DIGITS), name), name
-
-
-def sorted_names(names: Iterable[str]) -> list[str]:
-    """Return the names in natural order, so that `node10` comes after `node9`."""
-    return sorted(names, key=name_order)
 
 
 def names_text(names: Sequence[str], conjunction: str = "and") -> str:

@@ -6,8 +6,8 @@ from typing import Final
 
 from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS
 from helios_desktop.core.model.event import RecordedObservation
-from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import MONITOR
 from helios_desktop.core.model.timestamps import MINUTE_NS, NS
 

@@ -13,9 +13,10 @@ from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.messages import Malformed, ServerError, Status
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Observation, Phase, tick
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import plural, sorted_names
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.check_results import (

@@ -4,7 +4,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_missing_status, is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.event_types import MESSAGE_TYPES
+from helios_desktop.core.model.message_types import MESSAGE_TYPES
 from helios_desktop.core.model.messages import Body, CustomMetrics, Status, UptimeHistory
 from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_desktop.core.model.timestamps import NS, EpochNs

@@ -33,8 +33,6 @@ from helios_desktop.core.sources.reader import Reader
 
 Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
 """`GatewaySession.download_recording`"""
-MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
-"""The longest part that a gateway sends at once."""
 STANDARD_INPUT: Final = Path("-")
 
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Final
 
 if sys.platform != "win32":
-    import resource
+    pass
 
 _SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
 """Also matches variables of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
@@ -65,26 +65,6 @@ def tune() -> None:
         import appnope  # noqa: PLC0415 - installed only there
 
         appnope.nope()
-
-
-_MAX_OPEN_FILES: Final = 65_536
-
-
-def max_open_files() -> int:
-    """Return how many files and sockets this process can open, at most 65 536."""
-    limit = _MAX_OPEN_FILES
-    if sys.platform != "win32" and (soft := resource.getrlimit(resource.RLIMIT_NOFILE)[0]) != resource.RLIM_INFINITY:
-        limit = min(limit, soft)
-    return limit
-
-
-def raise_open_files() -> None:
-    """Raise the soft limit of open files to the hard limit (at most 65 536), as Go's runtime does."""
-    if sys.platform != "win32":
-        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        wanted = _MAX_OPEN_FILES if hard == resource.RLIM_INFINITY else min(_MAX_OPEN_FILES, hard)
-        if soft != resource.RLIM_INFINITY and soft < wanted:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 def send_datagram(path: str, message: bytes, timeout_s: float) -> None:

@@ -30,12 +30,14 @@ from helios_desktop.core.model.event import (
     NodeRestarted,
     one_line,
 )
-from helios_desktop.core.model.event_types import SUBSCRIPTIONS, Severity
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import CALM_NS, Incident
+from helios_desktop.core.model.message_types import SUBSCRIPTIONS
 from helios_desktop.core.model.messages import StateChange
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import Role, role_of
-from helios_desktop.core.model.sentences import as_sentence, members_text, names_text, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, members_text, names_text
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident

@@ -8,7 +8,8 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
-from helios_desktop.core.model.event_types import EVENT_TYPES, Severity, types_of
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.message_types import types_of
 from helios_desktop.core.model.timestamps import MAX_TIME_NS, format_timestamp, parse_timestamp
 from helios_desktop.core.model.topics import Topic
 

@@ -13,8 +13,9 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.change_text import change_sentence, was_leader_already
 from helios_desktop.core.model.event import Event, LeaderChange, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
-from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES, Severity
+from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage
+from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.messages import Malformed, StateChange, Unknown
 from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.timestamps import EpochNs

@@ -12,7 +12,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text, size_text
-from helios_desktop.core.model.sentences import members_text, names_text, sorted_names
+from helios_desktop.core.model.names import sorted_names
+from helios_desktop.core.model.sentences import members_text, names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import MEMBER, CallError

@@ -8,9 +8,10 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import as_sentence, members_text, name_order
+from helios_desktop.core.model.sentences import as_sentence, members_text
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterCheck, responding_members
 from helios_desktop.core.monitor.connection_check import check_plan

@@ -31,7 +31,7 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.member_colours import member_colours
-from helios_desktop.core.model.sentences import sorted_names
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks

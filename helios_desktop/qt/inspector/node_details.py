@@ -28,9 +28,11 @@ from helios_desktop.core.model.formatting import (
     size_text,
 )
 from helios_desktop.core.model.health import MemberHealth
+from helios_desktop.core.model.message_summaries import stats_summary
+from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberReport, Role
-from helios_desktop.core.model.sentences import name_order, plural
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import make_clock
@@ -367,7 +369,7 @@ def _latencies(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
         return
     for rpc, stats in (report.latency.value.aggregated or {}).items():
         if stats.count:
-            text = f"{stats.summary()}; {count_text(stats.count, 'RPC')}"
+            text = f"{stats_summary(stats)}; {count_text(stats.count, 'RPC')}"
             yield DetailLine(rpc, "", text, _age_if_old(report.latency.at_ns, now_ns))
 
 

@@ -17,8 +17,9 @@ from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
-from helios_desktop.core.model.sentences import as_sentence, names_text, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.connect.targets import guess_gateways

@@ -20,11 +20,14 @@ from helios_desktop.core.model.formatting import (
     row_time_text,
 )
 from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import RECEIVING
-from helios_desktop.core.model.sentences import as_sentence, members_text, plural, sorted_names
+from helios_desktop.core.model.sentences import as_sentence, members_text, plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
@@ -45,7 +48,6 @@ from helios_desktop.qt.widgets.labels import (
     show_tip,
 )
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
-from helios_desktop.qt.window.layout import label_of
 from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
@@ -379,3 +381,9 @@ def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
     if outage is None:
         return f"The cluster was critical at the last report, {at}."
     return as_sentence(f"{outage.past_effect} at the last report, {at}", *outage.observed)
+
+
+def label_of(source: ClusterSource) -> str:
+    """Return what badge and title add to the name, such as `PROD` or `DEMO RECORDING`; or ""."""
+    environment = environment_of(source)
+    return f"{environment} RECORDING".lstrip() if isinstance(source, Replay) else environment

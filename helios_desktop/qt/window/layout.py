@@ -7,11 +7,11 @@ from typing import Final, NamedTuple
 from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
 from PySide6.QtWidgets import QMainWindow, QWidget
 
-from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
-from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.placed_graph import FIRST_GRAPH_PX, GAP_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX, TITLE_PX
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
+from helios_desktop.qt.window.header import label_of
 
 SIZE: Final = (1280, 800)
 MINIMUM: Final = (640, 480)
@@ -39,12 +39,6 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
         return "Helios"
     label = label_of(source)
     return f"{source.config.name} [{label}] · Helios" if label else f"{source.config.name} · Helios"
-
-
-def label_of(source: ClusterSource) -> str:
-    """Return what badge and title add to the name, such as `PROD` or `DEMO RECORDING`; or ""."""
-    environment = environment_of(source)
-    return f"{environment} RECORDING".lstrip() if isinstance(source, Replay) else environment
 
 
 class Heights(NamedTuple):

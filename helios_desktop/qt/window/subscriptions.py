@@ -9,8 +9,8 @@ from PySide6.QtWidgets import QFrame
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
 from helios_desktop.core.model.formatting import TimeStyle, amount_text, clock_style, minute_text, rough_age_text
+from helios_desktop.core.model.message_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, EpochNs

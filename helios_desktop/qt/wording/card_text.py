@@ -17,9 +17,9 @@ from helios_desktop.core.model.formatting import (
     time_text,
 )
 from helios_desktop.core.model.health import LOST, ClusterHealth, Health, MemberHealth, Reachability
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import sorted_names
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import DAY_NS, NS, EpochNs
 from helios_desktop.core.model.topics import Topic

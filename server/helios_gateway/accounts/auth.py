@@ -19,8 +19,8 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.config.setting_schema import PositiveInt, setting_info
-from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.config.setting_info import PositiveInt, setting_info
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, LoginFailure
 from helios_gateway.metrics.counters import Metrics
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from aiohttp import web
 
-from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.account_database import MAX_ADDRESSES
 from helios_gateway.accounts.accounts import MAX_USERNAME_LENGTH, Accounts, LoginFailure
 from helios_gateway.admission import http_protocol

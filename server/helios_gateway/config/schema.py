@@ -4,7 +4,7 @@ from typing import Annotated, Literal
 
 from msgspec import Meta, Struct, field
 
-from helios_desktop.core.config.setting_schema import setting_info
+from helios_desktop.core.config.setting_info import setting_info
 from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.addresses import MAX_PORT

@@ -7,9 +7,9 @@ from typing import Final
 import aiohttp
 
 from helios_desktop.core.config.cluster_config import DemoError
+from helios_desktop.core.model.endpoints import LOGIN_PATHS, LoginAnswer, LoginRequest
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, LoginRequest
 from helios_gateway.http.openapi import FaultErrorResponse
 from helios_gateway.http.rest import FAULTS_PATH
 

@@ -12,6 +12,16 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
+from helios_desktop.core.model.endpoints import (
+    LOGIN_PATHS,
+    RECORDING_PATH,
+    REFRESH_PATH,
+    SOCKET_PATH,
+    LoginAnswer,
+    LoginRequest,
+    RefreshRequest,
+    RestCall,
+)
 from helios_desktop.core.model.messages import (
     HealthSummary,
     MetricsTable,
@@ -24,16 +34,6 @@ from helios_desktop.core.model.messages import (
     StatusPeer,
     UptimeHistory,
     UptimeStatistics,
-)
-from helios_desktop.core.sources.helios.rest import (
-    LOGIN_PATHS,
-    RECORDING_PATH,
-    REFRESH_PATH,
-    SOCKET_PATH,
-    LoginAnswer,
-    LoginRequest,
-    RefreshRequest,
-    RestCall,
 )
 from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
 from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest

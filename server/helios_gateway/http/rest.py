@@ -13,10 +13,9 @@ from typing import Final, TypeVar
 import msgspec
 from aiohttp import hdrs, web
 
-from helios_desktop.core.model.json_codec import decode_as
-from helios_desktop.core.model.messages import Malformed
-from helios_desktop.core.sources.helios.rest import (
+from helios_desktop.core.model.endpoints import (
     LOGIN_PATHS,
+    MAX_RECORDING_NS,
     RECORDING_PATH,
     REFRESH_PATH,
     LoginAnswer,
@@ -24,7 +23,8 @@ from helios_desktop.core.sources.helios.rest import (
     RefreshRequest,
     RestCall,
 )
-from helios_desktop.core.sources.source import MAX_RECORDING_NS
+from helios_desktop.core.model.json_codec import decode_as
+from helios_desktop.core.model.messages import Malformed
 from helios_gateway.accounts.accounts import LoginFailure
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy

@@ -9,6 +9,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.messages import (
     Latency,
     Metric,
@@ -34,7 +35,6 @@ from helios_desktop.core.model.timestamps import (
     format_duration,
     format_timestamp,
 )
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.simulation.engine.history import rpc_record
 from helios_gateway.simulation.engine.reports import (
     MetricView,

@@ -6,6 +6,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable
 from typing import Any, Final, assert_never
 
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.messages import (
     Latency,
     PeerChange,
@@ -16,7 +17,6 @@ from helios_desktop.core.model.messages import (
     Uptime,
 )
 from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_gateway.backend import (
     NO_STATUS,
     Extras,

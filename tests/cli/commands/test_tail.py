@@ -14,8 +14,9 @@ from helios_desktop.cli.commands.tail import TailOptions, tail
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import EventCounters
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic

@@ -6,6 +6,7 @@ import pytest
 
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
 from helios_desktop.core.cluster.history.series_store import MAX_SERIES
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.messages import (
     MAX_LABELS,
     MAX_MEMBERS,
@@ -18,7 +19,6 @@ from helios_desktop.core.model.messages import (
     Status,
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
-from helios_desktop.core.sources.helios.rest import RestCall
 from tests.support.fold_driver import THREE, FoldDriver, real_data, types
 
 TOO_MANY = [f"peer{number}" for number in range(3_000)]

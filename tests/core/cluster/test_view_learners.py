@@ -2,6 +2,8 @@
 
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Votes
+from helios_desktop.core.model.message_summaries import message_summary
+from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from tests.core.cluster.reporting import viewed
@@ -44,7 +46,8 @@ def test_learner_that_becomes_a_voter_counts_for_the_quorum() -> None:
     before = len(driver.events)
     beat(driver, learner="Follower")
     (promotion,) = (event.body for event in driver.events[before:] if event.type == "state_change")
-    assert promotion.summary("state_change") == "Learner → Follower, term 1"
+    assert isinstance(promotion, StateChange)
+    assert message_summary(promotion) == "Learner → Follower, term 1"
     health = viewed(driver).health
     assert health.votes == Votes(left=4, voters=4, quorum=3)
     assert (health.level, health.tolerance, health.members["node4"].role) == (Health.HEALTHY, 1, Role.FOLLOWER)

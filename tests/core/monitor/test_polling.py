@@ -3,6 +3,7 @@
 import pytest
 
 from helios_desktop.core.cluster.ingest.connection_stats import missing_status_cause
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.messages import (
     Body,
     CustomMetrics,
@@ -14,7 +15,6 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from helios_desktop.core.sources.net.failures import explain
 from tests.support.fold_driver import FoldDriver, real_data

@@ -8,7 +8,8 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.event_types import EVENT_TYPES, PERIODIC_TYPES, Severity, types_of
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.message_types import PERIODIC_TYPES, types_of
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 

@@ -9,7 +9,7 @@ from aiohttp import web
 from argon2 import PasswordHasher
 from msgspec.structs import replace
 
-from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, AccountRole, LoginFailure, Passwords
 from helios_gateway.admission.connections import ClientLimits

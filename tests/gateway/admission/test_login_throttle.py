@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile
 from helios_gateway.accounts.accounts import AccountRole, LoginFailure
 from helios_gateway.admission.addresses import rate_key

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.model.endpoints import RestCall
 from helios_gateway.admission.limits import Limits
 from tests.support.gateway import Served, serving
 from tests.support.waiting import until

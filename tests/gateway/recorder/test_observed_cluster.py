@@ -28,6 +28,7 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import RecordingGap
+from helios_desktop.core.model.endpoints import LOGIN_PATHS, RestCall
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.messages import PeerChange, ServerError
@@ -43,7 +44,6 @@ from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, RestCall
 from helios_desktop.core.sources.net.address import short_name
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.model.endpoints import RestCall
 from helios_gateway.simulation.engine.faults import AdvanceTime, Pause, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster, SimulationClock

@@ -11,7 +11,7 @@ from aiohttp import WSMsgType, web
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.event_types import topic_of
+from helios_desktop.core.model.message_types import topic_of
 from helios_desktop.core.model.topics import Topic
 from helios_gateway.admission.limits import Limits
 from helios_gateway.metrics.counters import Metrics

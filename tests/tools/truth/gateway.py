@@ -7,12 +7,12 @@ from typing import Any, Final
 from msgspec import to_builtins
 from msgspec.structs import replace
 
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.helios.connection_io import ResumeCursor
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NO_STATUS

@@ -10,6 +10,7 @@ from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_con
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health.silence import due_for_retry
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.core.model.topics import ALL_TOPICS
@@ -38,7 +39,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import LoginAnswer, calls_for
+from helios_desktop.core.sources.helios.rest import calls_for
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.net.failures import Failure

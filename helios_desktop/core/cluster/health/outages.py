@@ -34,7 +34,7 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, Rise
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
-from helios_desktop.core.model.sentences import sorted_names
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.timestamps import NS
 
 _REGULAR_WRITES: Final = 3

@@ -18,8 +18,8 @@ from helios_desktop.core.cluster.state import (
     Traffic,
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, one_line
-from helios_desktop.core.model.event_types import PUSHED, topic_of
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.message_types import PUSHED, topic_of
 from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.model.observation import (
     FAILED,

@@ -11,24 +11,21 @@ from typing import Any, Final
 import aiohttp
 from aiohttp import hdrs
 
-from helios_desktop.core.model.formatting import age_text, size_text
-from helios_desktop.core.model.json_codec import decode_as, encode
-from helios_desktop.core.model.messages import Malformed, ServerError, Unknown
-from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.sources.helios.codec import Envelope, decode, decode_body
-from helios_desktop.core.sources.helios.rest import (
-    BODY_TYPES,
-    RAFT_NOT_ENABLED,
+from helios_desktop.core.model.endpoints import (
     RECORDING_PATH,
     REFRESH_PATH,
     LoginAnswer,
     LoginRequest,
     RefreshRequest,
     RestCall,
-    login_paths,
-    socket_url,
 )
+from helios_desktop.core.model.formatting import age_text, size_text
+from helios_desktop.core.model.json_codec import decode_as, encode
+from helios_desktop.core.model.messages import Envelope, Malformed, ServerError, Unknown
+from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_desktop.core.sources.helios.rest import BODY_TYPES, RAFT_NOT_ENABLED, login_paths, socket_url
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of, status_text
 from helios_desktop.core.sources.net.http import HttpClient, parse_retry_after, read_body, read_whole_body

@@ -8,6 +8,7 @@ import random
 from dataclasses import replace
 from typing import Final
 
+from helios_desktop.core.model.endpoints import LoginAnswer, RestCall
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.model.topics import Topic
@@ -33,7 +34,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     Wake,
 )
-from helios_desktop.core.sources.helios.rest import BODY_TYPES, LoginAnswer, RestCall
+from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import PING_INTERVAL_S, PollScheduler, ScheduledCall, SocketLiveness
 from helios_desktop.core.sources.net.failures import (

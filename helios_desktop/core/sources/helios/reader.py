@@ -13,8 +13,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.event_types import PUSHED
 from helios_desktop.core.model.json_codec import DECODE_ERRORS, decode_as
+from helios_desktop.core.model.message_types import PUSHED
 from helios_desktop.core.model.messages import (
     MAX_TEXT,
     Body,

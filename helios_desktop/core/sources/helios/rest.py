@@ -1,71 +1,22 @@
-"""The REST API: login (guide, "Authentication"; wire.md §1) and the requests that read the cluster (wire.md §5).
-
-No `__repr__` here contains a secret.
-"""
+"""How a client uses the REST API: the URLs, a token's expiry, and what to poll (wire.md §1 and §5)."""
 
 import base64
 from collections.abc import Iterable
-from enum import StrEnum
 from typing import Final
 from urllib.parse import quote
 
 import msgspec
 from msgspec import Struct
 
+from helios_desktop.core.model.endpoints import (
+    LOGIN_PATHS,
+    SOCKET_PATH,
+    RestCall,
+)
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.sources.helios.codec import REST_BODIES
 from helios_desktop.core.sources.net.address import Address
-
-LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
-"""The Go gateway's path comes first. It returns 404 for the documented one."""
-REFRESH_PATH: Final = "/api/auth/refresh"
-SOCKET_PATH: Final = "/ws/cluster"
-RECORDING_PATH: Final = "/api/recording"
-"""A part of the recording of a gateway that watches a real cluster, as a file. `?since=` and `?until=` are nanoseconds
-since the epoch.
-"""
-
-
-class LoginRequest(Struct, frozen=True, gc=False):
-    """Body of the login request."""
-
-    username: str
-    password: str
-
-    def __repr__(self) -> str:
-        return f"LoginRequest(username={self.username!r}, password=…)"
-
-
-class RefreshRequest(Struct, frozen=True, gc=False):
-    """Body of the refresh request.
-
-    Attributes:
-        refresh_token: The `LoginAnswer.refresh_token` of the latest login or refresh, not the access token.
-    """
-
-    refresh_token: str
-
-    def __repr__(self) -> str:
-        return "RefreshRequest(…)"
-
-
-class LoginAnswer(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Response to a login or a refresh. `expires_in` is in seconds. Only `token` is always there.
-
-    Attributes:
-        token: The access token, without "Bearer ".
-        refresh_token: The token for a `RefreshRequest`; None if the gateway offers no refresh.
-        user_id: The gateway's opaque ID of the account, which need not be the username.
-    """
-
-    token: str
-    expires_in: float | None = None
-    refresh_token: str | None = None
-    user_id: str | None = None
-
-    def __repr__(self) -> str:
-        return f"LoginAnswer(token=…, expires_in={self.expires_in!r})"
 
 
 class _TokenClaims(Struct, frozen=True, gc=False):
@@ -82,22 +33,6 @@ def token_expiry_s(token: str) -> float | None:
         return msgspec.json.decode(payload, type=_TokenClaims).exp
     except (ValueError, *DECODE_ERRORS):
         return None
-
-
-class RestCall(StrEnum):
-    """The GET requests below `/admin/cluster`. All need the token of an administrator."""
-
-    STATUS = "/admin/cluster/status"
-    LATENCY = "/admin/cluster/latency"
-    UPTIME = "/admin/cluster/uptime"
-    UPTIME_HISTORY = "/admin/cluster/uptime/history"
-    SNAPSHOT = "/admin/cluster/snapshot"
-    METRICS = "/admin/cluster/metrics"
-
-    @property
-    def source(self) -> str:
-        """The `Observation.source` under which the response is recorded: `GET` and the URL path."""
-        return f"GET {self.value}"
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="

@@ -9,8 +9,9 @@ from helios_desktop.core.cluster.health.data_comparison import confirmed_differe
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import plural, sorted_names
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import find_alarm
 

@@ -3,6 +3,7 @@
 import random
 from typing import Any
 
+from helios_desktop.core.model.endpoints import LoginAnswer, RestCall
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS
@@ -22,7 +23,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     Wake,
 )
-from helios_desktop.core.sources.helios.rest import LoginAnswer, RestCall
 from helios_desktop.core.sources.net.failures import Failure
 
 START_NS = 1_800_000_000 * NS

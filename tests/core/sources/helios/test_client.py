@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.model.endpoints import RECORDING_PATH, RestCall
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
-from helios_desktop.core.sources.helios.rest import RECORDING_PATH, RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint

@@ -2,6 +2,7 @@
 
 import pytest
 
+from helios_desktop.core.model.endpoints import LOGIN_PATHS, LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import (
@@ -16,7 +17,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     Send,
     TokenReceived,
 )
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.failures import Failure
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live

@@ -10,6 +10,7 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.model.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
@@ -39,7 +40,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     Wake,
 )
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import FIRST_LIMIT_PAUSE_S, MIN_INTERVAL_S, MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure

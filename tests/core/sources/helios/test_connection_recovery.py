@@ -5,6 +5,7 @@ from collections import deque
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection import SOCKET_RETRY_S
@@ -25,7 +26,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     Wake,
 )
-from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, MAX_RETRY_AFTER_S, Retries
 from tests.core.sources.helios.connection_driver import live

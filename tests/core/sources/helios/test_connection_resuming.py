@@ -2,6 +2,7 @@
 
 import pytest
 
+from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
@@ -22,7 +23,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.helios.timers import SUSPENDED_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S

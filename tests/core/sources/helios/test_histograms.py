@@ -3,11 +3,13 @@
 import json
 
 from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.model.endpoints import RestCall
+from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.messages import CustomMetrics, Metric
 from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
-from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE, RestCall
+from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE
 from helios_desktop.core.sources.helios.timers import PollScheduler
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.support.captured_cluster import RealCluster
@@ -56,4 +58,4 @@ def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
 
 
 def test_message_calls_the_value_of_a_histogram_a_count() -> None:
-    assert CustomMetrics({"put_s": Metric("histogram", 11)}).summary("") == "count of put_s 11"
+    assert message_summary(CustomMetrics({"put_s": Metric("histogram", 11)})) == "count of put_s 11"

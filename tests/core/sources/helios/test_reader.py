@@ -3,6 +3,7 @@
 import pytest
 
 from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import MonitorSuspended, summary
 from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.observation import Cause, Kind, Phase
@@ -10,7 +11,6 @@ from helios_desktop.core.model.report import Contact, MemberStatus, Restart, Rol
 from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.reader import MAX_REMEMBERED_PUSHES
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, real_data, three_live, types
 

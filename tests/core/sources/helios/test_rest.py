@@ -5,8 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.endpoints import LoginAnswer, LoginRequest, RefreshRequest
 from helios_desktop.core.model.json_codec import decode_as, encode
-from helios_desktop.core.sources.helios.rest import LoginAnswer, LoginRequest, RefreshRequest, token_expiry_s
+from helios_desktop.core.sources.helios.rest import token_expiry_s
 
 KEY = "k" * 32
 

@@ -9,6 +9,7 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.messages import (
     Body,
     CustomMetrics,
@@ -23,7 +24,6 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.connection_io import StartRead
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.helios.timers import MIN_INTERVAL_S, PollScheduler
 from helios_desktop.core.sources.net.credentials import Credentials

@@ -11,10 +11,10 @@ from typing import Any
 import pytest
 import trustme
 
+from helios_desktop.core.model.endpoints import RECORDING_PATH
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import client as calls
-from helios_desktop.core.sources.helios.rest import RECORDING_PATH
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.event_types import topic_of, types_of
+from helios_desktop.core.model.message_types import topic_of, types_of
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.subscription import (
     PING_FRAME,

@@ -7,9 +7,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.timers import (
     FIRST_LIMIT_PAUSE_S,
     MAX_LIMIT_PAUSE_S,

@@ -19,9 +19,9 @@ from packaging.requirements import Requirement
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.model.endpoints import LOGIN_PATHS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.helios.client import GatewayClient
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint

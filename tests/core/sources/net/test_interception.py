@@ -7,9 +7,9 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.helios.client import GatewayClient
-from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint

@@ -1,0 +1,157 @@
+"""One line of English for each message of a gateway."""
+
+from functools import singledispatch
+
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
+from helios_desktop.core.model.messages import (
+    Body,
+    CustomMetrics,
+    Latency,
+    Malformed,
+    Metric,
+    PeerChange,
+    Pong,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Stats,
+    Status,
+    Unknown,
+    Uptime,
+    UptimeHistory,
+)
+from helios_desktop.core.model.names import name_order
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import parse_duration
+
+
+@singledispatch
+def message_summary(body: Body) -> str:
+    """Return the line for the timeline. For a type without a function below, it has the keys and their values."""
+    return ", ".join(f"{key} {value}" for key, value in (body.record() or {}).items())
+
+
+def stats_summary(stats: Stats) -> str:
+    """Return the average, the 99th percentile or else the minimum, and the maximum as text."""
+    if not stats.count:
+        return UNKNOWN  # without samples, the zeros are not measurements
+    p99 = "" if stats.p99_value_ms is None else f", p99 {latency_text(stats.p99_value_ms)}"
+    low = f", min {latency_text(stats.min_value_ms)}"
+    return f"avg {latency_text(stats.avg_value_ms)}{p99 or low}, max {latency_text(stats.max_value_ms)}"
+
+
+@message_summary.register
+def _uptime(uptime: Uptime) -> str:
+    """Return a line like `up 3 min 5 s, session 2, 4 h in total`, without the totals that were not reported."""
+    sessions = "" if uptime.total_sessions is None else f", session {uptime.total_sessions}"
+    total = "" if uptime.total_uptime is None else f", {_uptime_text(uptime.total_uptime)} in total"
+    return f"up {_uptime_text(uptime.current_uptime)}{sessions}{total}"
+
+
+@message_summary.register
+def _uptime_history(history: UptimeHistory) -> str:
+    """Return a line like `uptime history, 3 events`."""
+    return f"uptime history, {plural(len(history.events), 'event')}"
+
+
+@message_summary.register
+def _snapshot(snapshot: Snapshot) -> str:
+    """Return `snapshot up to index 120` with the term, size and duration if known, or `no snapshot yet`."""
+    if snapshot.index is None:
+        return "no snapshot yet"
+    parts = [f"snapshot up to index {snapshot.index}"]
+    if snapshot.term is not None:
+        parts.append(f"term {snapshot.term}")
+    if snapshot.size_bytes is not None:
+        parts.append(size_text(snapshot.size_bytes))
+    if snapshot.duration_ms is not None:
+        parts.append(f"took {latency_text(snapshot.duration_ms)}")
+    return ", ".join(parts)
+
+
+def _metric(name: str, metric: Metric) -> str:
+    """Return the metric's `name` and value, like `queue 12`, or for a histogram `count of duration_seconds 12`."""
+    value = metric.value if isinstance(metric.value, int) else f"{metric.value:g}"
+    return f"count of {name} {value}" if metric.is_distribution else f"{name} {value}"
+
+
+@message_summary.register
+def _status(status: Status) -> str:
+    """Return a line like `Follower, term 5, commit 120, leader node1, 2 peers`, without the unknown parts."""
+    parts = [status.state or "state unknown"]
+    if status.term is not None:
+        parts.append(f"term {status.term}")
+    if status.commit_index is not None:
+        parts.append(f"commit {status.commit_index}")
+    if status.last_applied is not None and status.last_applied != status.commit_index:
+        parts.append(f"applied {status.last_applied}")
+    leader = status.leader_id
+    if leader is not None and leader != status.node_id:
+        parts.append(f"leader {leader}")
+    if status.peers is not None:
+        parts.append(plural(len(status.peers), "peer"))
+    return ", ".join(parts)
+
+
+@message_summary.register
+def _state_change(change: StateChange) -> str:
+    """Return a line like `Candidate → Leader, term 5`, with `unknown` for a missing role."""
+    term = f", term {change.term}" if change.term else ""
+    return f"{change.old_state or 'unknown'} → {change.new_state or 'unknown'}{term}"
+
+
+@message_summary.register
+def _peer_change(change: PeerChange) -> str:
+    """Return a line like `node4 added`, followed by the address in parentheses if it is known."""
+    return f"{change.peer_id} {change.event_type}" + (f" ({change.peer_address})" if change.peer_address else "")
+
+
+@message_summary.register
+def _latency(latency: Latency) -> str:
+    """Return one line with the `stats_summary` per kind of RPC, or else per peer, or `no latency reported`."""
+    by_name = latency.aggregated or {
+        name: stats
+        for name, peer in sorted((latency.peers or {}).items(), key=lambda item: name_order(item[0]))
+        if (stats := peer.append_entries or peer.aggregated) is not None
+    }
+    return "; ".join(f"{name} {stats_summary(stats)}" for name, stats in by_name.items()) or "no latency reported"
+
+
+@message_summary.register
+def _custom_metrics(message: CustomMetrics) -> str:
+    """Return up to four metrics with values, a count of the rest, and up to four removed names; or `no metrics`."""
+    shown = [_metric(name, metric) for name, metric in list(message.metrics.items())[:4]]
+    if len(message.metrics) > len(shown):
+        shown.append(f"{len(message.metrics) - len(shown)} more")
+    shown += [f"{name} removed" for name in message.removed[:4]]
+    return ", ".join(shown) or "no metrics"
+
+
+@message_summary.register
+def _server_error(message: ServerError) -> str:
+    """Return the server's `error` text, or `error without a message` if the text is empty."""
+    return message.error or "error without a message"
+
+
+@message_summary.register
+def _pong(_message: Pong) -> str:
+    """Return `pong`."""
+    return "pong"
+
+
+@message_summary.register
+def _unknown(message: Unknown) -> str:
+    """Return the raw text of the message, which is not sanitized for display."""
+    return message.raw
+
+
+@message_summary.register
+def _malformed(message: Malformed) -> str:
+    """Return why decoding failed, a colon, and the raw text, which is not sanitized for display."""
+    return f"{message.reason}: {message.raw}"
+
+
+def _uptime_text(sent: str) -> str:
+    """Return a Go duration as people read it; any other text unchanged."""
+    duration_ns = parse_duration(sent)
+    return sent if duration_ns is None else age_text(duration_ns)
