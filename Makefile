@@ -35,7 +35,7 @@ check: lint ## run all that `make test` leaves out: lint, docs, slow tests, and 
 	$(BIN)/pytest --tier slow $(ARGS)
 
 # Code for Linux is unreachable on the other systems. Each has its own cache, or the runs would invalidate each other's.
-MYPY_PRODUCT = $(BIN)/mypy --no-warn-unreachable helios_desktop server/helios_gateway resources
+MYPY_PRODUCT = $(BIN)/mypy --no-warn-unreachable helios_desktop server/helios_* resources
 lint: ## run ruff, import-linter, deptry, vulture, and mypy for Linux, macOS and Windows
 	@packaging/make-venv.sh check $(VENV)
 	$(BIN)/ruff check .

@@ -5,8 +5,8 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.terminal import escaped_output, prepare_streams
+from helios_system.portable import IS_WINDOWS
 
 INTERRUPTED = 130
 
@@ -28,7 +28,7 @@ def _run() -> int:
             return 0
     try:
         from helios_desktop.core.system.process import tune  # noqa: PLC0415 - not needed for --version
-        from helios_desktop.core.system.root import use_own_folders  # noqa: PLC0415 - not needed for --version
+        from helios_system.root import use_own_folders  # noqa: PLC0415 - not needed for --version
 
         # Before any library reads the environment.
         use_own_folders("helios-desktop")

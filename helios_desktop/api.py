@@ -48,8 +48,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording, find_files
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.sources.net.endpoint import Ask, Question
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.plugins import register_plugins
+from helios_system.tasks import in_background
 
 register_plugins()
 

@@ -32,7 +32,11 @@ UNUSED_HOOKS = {"pyi_rth_pyside6", "pyi_rth_multiprocessing"}
 analysis = Analysis(
     [str(script) for script in SCRIPTS.values()],
     # With their metadata, the versions of all distributions can be read.
-    datas=[*collect_data_files("helios_resources"), *chain(*map(copy_metadata, DISTRIBUTIONS))],
+    datas=[
+        *collect_data_files("helios_resources"),
+        *collect_data_files("helios_gateway"),
+        *chain(*map(copy_metadata, DISTRIBUTIONS)),
+    ],
     # The commands and the rules are imported by their names.
     hiddenimports=[
         *collect_submodules("helios_desktop.cli.commands"),

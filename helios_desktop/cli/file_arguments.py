@@ -22,8 +22,8 @@ from helios_desktop.cli.recordings import check_new_file
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.recordings.given_files import as_recording, find_files, only_recording
-from helios_desktop.core.system.portable import join_command
 from helios_desktop.core.system.terminal import escaped
+from helios_system.portable import join_command
 
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
 _HISTORY_HELP: Final = "what the window has recorded of a cluster, given its name or an address"

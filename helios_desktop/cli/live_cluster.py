@@ -30,7 +30,6 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import duration_text, size_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import (
     ConnectionFailure,
@@ -46,8 +45,9 @@ from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.sources.source import FilesError
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.terminal import escaped_line
+from helios_protocol.topics import Topic
+from helios_system.tasks import Tasks
 
 CLOSE_TIMEOUT_S: Final = 1.5
 

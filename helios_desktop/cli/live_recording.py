@@ -20,7 +20,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.system.files import remove, remove_lock
-from helios_desktop.core.system.tasks import Tasks
+from helios_system.tasks import Tasks
 
 PROGRESS_INTERVAL_S: Final = 1.0
 

@@ -15,11 +15,11 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Writes
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped, escaped_line, printable
+from helios_protocol.names import name_order
 
 MAX_INCIDENTS: Final = 10
 

@@ -13,7 +13,7 @@ from helios_desktop.core.model.event_filter import Within
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
-from helios_desktop.core.system.portable import join_command
+from helios_system.portable import join_command
 
 
 def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:

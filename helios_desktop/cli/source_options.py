@@ -30,7 +30,7 @@ from helios_desktop.core.sources.address_parser import is_link
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.sources.registry import source_of_scheme
-from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
+from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 
 _LOGIN_HELP: Final = (
     "A password comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the "

@@ -16,7 +16,6 @@ import click
 from helios_desktop.cli.options import Callback, Decorator, EtcdOption
 from helios_desktop.cli.output import print_message
 from helios_desktop.core.model.formatting import log_time_text, time_text
-from helios_desktop.core.model.timestamps import DAY_NS, NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
     Instant,
@@ -26,6 +25,7 @@ from helios_desktop.core.recordings.time_arguments import (
     parse_span,
     resolve,
 )
+from helios_protocol.timestamps import DAY_NS, NS
 
 
 @dataclass(frozen=True)

@@ -22,9 +22,9 @@ from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.system.lookups import isolate_lookups
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.process import start_exit_deadline
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_system.portable import IS_WINDOWS
+from helios_system.timeouts import wait_at_most
 
 _GC_BUSY_MS: Final = 200
 """Interval of the garbage collection after a check that found work."""

@@ -10,8 +10,8 @@ from PySide6.QtCore import QElapsedTimer, QEvent, QObject, Qt, QTimer
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_protocol.message_types import PERIODIC_TYPES
 
 FRAME_MS: Final = 100
 QUIET_MS: Final = 200

@@ -15,8 +15,6 @@ from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.short_names import ShortNames, short_names
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
@@ -32,6 +30,8 @@ from helios_desktop.qt.shown import Page, Shown, is_same_cluster, source_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.wording.connection_text import connection_summary
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 _EMPTY_STATE = ClusterState()
 _CALM_AFTER_NS: Final = 60 * NS

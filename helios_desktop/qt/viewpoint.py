@@ -9,9 +9,9 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.shown import OnStartPage, Shown, is_same_cluster, source_of
+from helios_protocol.timestamps import NS, EpochNs
 
 MIN_RANGE_S: Final = 1.0
 SidePage = Literal["why", "node", "inspector", "demo"]

@@ -25,7 +25,7 @@ def main(folder: Path, version: str, date: str) -> None:
     (folder / "helios-desktop.metainfo.xml").write_text(metainfo(version, date), encoding="utf-8")
     (folder / "LICENCES.txt").write_text(documents.licences(), encoding="utf-8")
     config = subprocess.run(
-        [sys.executable, "-m", "helios_gateway", "--print-config"], stdout=subprocess.PIPE, check=True
+        [sys.executable, "-m", "helios_desktop.service", "--print-config"], stdout=subprocess.PIPE, check=True
     )
     (folder / "helios-gateway.toml").write_bytes(config.stdout)
     with as_file(files("helios_resources") / "icons" / "helios.svg") as svg:

@@ -18,7 +18,7 @@ from helios_desktop.cli import main
 from helios_desktop.cli.exit_codes import MEANINGS
 from helios_desktop.core.system.command_line import completion_variable
 from helios_desktop.core.system.version import PROGRAM
-from helios_gateway import cli
+from helios_desktop.service import cli
 
 DESKTOP: Final = PROGRAM
 GATEWAY: Final = cli.PROGRAM

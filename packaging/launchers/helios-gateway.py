@@ -4,7 +4,7 @@ import os
 import sys
 
 from helios_desktop.core.system.process import restore_library_path
-from helios_gateway.__main__ import main
+from helios_desktop.service.__main__ import main
 
 restore_library_path(os.environ)
 sys.exit(main())

@@ -12,7 +12,12 @@ from typing import Any, Final, Self
 
 import msgspec
 
-from helios_desktop.core.model.messages import (
+from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts, check_username, is_valid_password
+from helios_gateway.admission.access import AccessRules
+from helios_gateway.admission.addresses import ANY_ADDRESS, MAX_PORT, is_loopback
+from helios_gateway.backend import MAIN_NODE, Extras, NodeEvent, Notice
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_protocol.messages import (
     CustomMetrics,
     Latency,
     Metric,
@@ -23,11 +28,6 @@ from helios_desktop.core.model.messages import (
     Status,
     Uptime,
 )
-from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts, check_username, is_valid_password
-from helios_gateway.admission.access import AccessRules
-from helios_gateway.admission.addresses import ANY_ADDRESS, MAX_PORT, is_loopback
-from helios_gateway.backend import MAIN_NODE, Extras, NodeEvent, Notice
-from helios_gateway.gateway import Gateway, GatewayOptions
 
 __all__ = ["NodeGateway"]
 

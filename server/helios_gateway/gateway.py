@@ -14,12 +14,6 @@ from urllib.parse import quote
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from helios_desktop.core.model.endpoints import LOGIN_PATHS
-from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import ServerError
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.system.tasks import Tasks, uninterrupted
-from helios_desktop.core.system.timeouts import wait_at_most
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.accounts.auth import AuthService, TokenLifetimes
 from helios_gateway.admission import http_protocol
@@ -37,6 +31,12 @@ from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
 from helios_gateway.websocket.envelopes import Envelopes
 from helios_gateway.websocket.hub import Hub
 from helios_gateway.websocket.route import SocketRoute
+from helios_protocol.endpoints import LOGIN_PATHS
+from helios_protocol.json_codec import encode
+from helios_protocol.messages import ServerError
+from helios_protocol.timestamps import EpochNs
+from helios_system.tasks import Tasks, uninterrupted
+from helios_system.timeouts import wait_at_most
 
 if TYPE_CHECKING:
     from helios_gateway.simulation.simulated_cluster import SimulatedCluster

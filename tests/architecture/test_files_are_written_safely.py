@@ -28,12 +28,12 @@ ALLOWED: Final = {
     "helios_desktop/core/system/command_line.py: _abandon": "the null device",
     "helios_desktop/core/system/terminal.py: prepare_streams": "the null device",
     "server/examples/pysyncobj_cluster.py: write_snapshot": "a temporary file, which PySyncObj renames",
-    "server/helios_gateway/service.py: _print_status": "the null device",
+    "helios_desktop/service/service.py: _print_status": "the null device",
     "helios_desktop/core/system/log_file.py: _open": "it appends to the log",
     "helios_desktop/core/system/unexpected_errors.py: installed": "it appends to the log",
-    "helios_desktop/core/system/portable.py: create_pipe": "a pipe",
+    "server/helios_system/portable.py: create_pipe": "a pipe",
     "server/helios_gateway/accounts/account_database.py: _create": "an empty database, only if there is none",
-    "server/helios_gateway/recorder/nats/recordings.py: _download": "a new file in a temporary folder",
+    "helios_desktop/service/recorder/nats/recordings.py: _download": "a new file in a temporary folder",
 }
 
 

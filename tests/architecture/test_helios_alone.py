@@ -15,8 +15,8 @@ from tests.support.programs import needs_qt
 pytestmark = pytest.mark.slow
 
 ROOT: Final = Path(__file__).parents[2]
-PARTS: Final = ("helios_desktop/etcd", "server/helios_gateway/recorder")
-REGISTRATIONS: Final = {"helios_desktop/plugins.py": r"\bETCD\b", "server/helios_gateway/plugins.py": "open_recorder"}
+PARTS: Final = ("helios_desktop/etcd", "helios_desktop/service/recorder")
+REGISTRATIONS: Final = {"helios_desktop/plugins.py": r"\bETCD\b", "helios_desktop/service/plugins.py": "open_recorder"}
 """The files in which these parts join the program, each with what marks their lines."""
 MAX_LINES: Final = 4
 
@@ -46,9 +46,9 @@ def test_launch_demo_connect_and_export_work_without_etcd_and_the_recorder(tmp_p
             command, cwd=tmp_path, env=environment | {"PYTHONPATH": paths}, capture_output=True, encoding="utf-8"
         )
 
-    for package in ("helios_desktop.etcd", "helios_gateway.recorder"):
+    for package in ("helios_desktop.etcd", "helios_desktop.service.recorder"):
         assert "ModuleNotFoundError" in run("-c", f"import {package}").stderr
-    for program in (("helios_desktop", "--help"), ("helios_gateway", "--check-config")):
+    for program in (("helios_desktop", "--help"), ("helios_desktop.service", "--check-config")):
         started = run("-m", *program)
         assert started.returncode == 0, started.stderr
     tested = run("-m", "pytest", "-q", "-x", "tests/qt/app/test_main_tasks.py")

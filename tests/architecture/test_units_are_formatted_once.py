@@ -11,7 +11,7 @@ pytestmark = pytest.mark.slow
 
 ROOT: Final = Path(__file__).parents[2]
 # The rest of the gateway writes only logs and protocol errors, which are ASCII.
-SOURCES: Final = [*(ROOT / "helios_desktop").rglob("*.py"), ROOT / "server/helios_gateway/overview.py"]
+SOURCES: Final = [*(ROOT / "helios_desktop").rglob("*.py"), ROOT / "helios_desktop/service/overview.py"]
 FORMATTERS: Final = frozenset({"formatting.py", "timestamps.py"})
 _UNIT: Final = re.compile(r"(\{[^{}]*\}|\d)[ ](µs|ms|s|min|h|d|days?|[kKMGT]i?B|B|bytes|%|/s)(?![\w=])|\}\xa0")
 _TIME_OF_DAY: Final = re.compile(r"%H:%M(?!:%SZ)")

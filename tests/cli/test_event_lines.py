@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from helios_desktop.cli.event_lines import EventFormatter
 from helios_desktop.core.model.event import Event, Fact, LeaderChange
-from helios_desktop.core.model.messages import Pong, ServerError
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_protocol.messages import Pong, ServerError
 
 AT_NS = 1_705_314_600_123_456_789
 SEEN = Observation("gw", 1, AT_NS, Kind.FRAME, "{}")

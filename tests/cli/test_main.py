@@ -32,12 +32,12 @@ from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app import desktop
 from helios_desktop.qt.app.single_instance import OpenRequest
-from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_protocol.message_types import PERIODIC_TYPES
+from helios_protocol.timestamps import NS
 from tests.support.systems import STATE_HOME
 
 Passed = Callable[[str, str], list[Any]]

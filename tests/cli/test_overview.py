@@ -5,7 +5,7 @@ from msgspec.structs import replace
 from helios_desktop.cli.overview import _members, show_overview
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import Observation, Phase, tick
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 from tests.support.etcd.captures import observations
 from tests.support.etcd.polled import PolledCluster, without_metrics
 from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monitor_of, phase

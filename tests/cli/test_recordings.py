@@ -32,8 +32,8 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.threads import is_cancelled
+from helios_system.portable import IS_WINDOWS
 from tests.support.journals import NS, START_NS, frame, scenario, write_journal
 from tests.support.scripted_monitor import OutputStream
 

@@ -19,16 +19,16 @@ from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.journal.files import new_recording, opened
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.importing import import_logs, write_run
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.version import program_version
 from helios_desktop.plugins import register_plugins
+from helios_desktop.service.config.schema import Config
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
-from helios_gateway.config.schema import Config
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.support.etcd.real_logs import REAL
 from tests.support.fold_driver import captured
 from tests.tools.lab.replay import RECORDINGS, read_run

@@ -25,9 +25,9 @@ from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.service.config.reading import read_config
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
-from helios_gateway.config.reading import read_config
 from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
 from tests.support.systems import CONFIG_HOME, DATA_HOME, STATE_HOME
 

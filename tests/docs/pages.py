@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.plugins import register_plugins
-from helios_gateway.config.schema import Config
+from helios_desktop.service.config.schema import Config
 from tests.docs import performance
 from tests.docs.commands import commands_page
 from tests.docs.rules import rules_page

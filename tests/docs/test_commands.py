@@ -14,8 +14,8 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_gateway import cli
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_desktop.demo.embedded_gateway import embedded_gateway
+from helios_desktop.service import cli
 from tests.e2e.conftest import own_gateway
 from tests.support.command_line import parse, run
 from tests.support.etcd.real_logs import real_lines

@@ -11,11 +11,11 @@ from typing import Any, Final, get_args
 
 import pytest
 
-from helios_desktop.core.model.message_types import MESSAGE_TYPES, topic_of
-from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.sources.helios.codec import decode
-from helios_desktop.core.sources.helios.subscription import Ignored, Refused, Request, decode_request
 from helios_gateway.admission.limits import Limits
+from helios_protocol.message_types import MESSAGE_TYPES, topic_of
+from helios_protocol.messages import Malformed, Unknown
+from helios_protocol.subscription import Ignored, Refused, Request, decode_request
 from tests.support.gateway import serving
 
 PAGE: Final = (Path(__file__).parents[2] / "docs/reference/protocol.md").read_text("utf-8")

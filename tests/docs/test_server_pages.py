@@ -8,7 +8,7 @@ from typing import Final
 import msgspec
 import pytest
 
-from helios_gateway.config.schema import Config
+from helios_desktop.service.config.schema import Config
 from helios_gateway.http.asyncapi import CLOSE_CODES
 from tests.docs.pages import DOCS
 

@@ -15,7 +15,7 @@ from typing import IO, TypeVar
 
 import pytest
 
-from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_system.portable import IS_WINDOWS
 from tests.support.systems import DATA_HOME, HOME
 
 DEADLINE_S = 180.0
@@ -156,7 +156,7 @@ def shell(tmp_path: Path, loaded_program: subprocess.Popen[str]) -> Shell:
 def gateway_process(*arguments: str) -> Iterator[str]:
     """Run `helios-gateway`, and yield its address."""
     process = subprocess.Popen(
-        [sys.executable, "-m", "helios_gateway", "--port", "0", *arguments],
+        [sys.executable, "-m", "helios_desktop.service", "--port", "0", *arguments],
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,

@@ -37,8 +37,6 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import RECEIVING, tick
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.monitor import Monitor
@@ -48,6 +46,8 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import remove
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
 from tests.support.helios_days import zero_page
 from tests.support.timelines import rows_of

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import trustme
 
-from helios_gateway import cli
+from helios_desktop.service import cli
 from tests.e2e.conftest import Shell, gateway_process
 from tests.support.etcd.cluster import free_port
 from tests.support.programs import find_program

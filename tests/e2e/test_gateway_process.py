@@ -23,7 +23,7 @@ from tests.support.waiting import DEADLINE_S
 
 pytestmark = pytest.mark.slow
 
-COMMAND = [sys.executable, "-W", "error", "-m", "helios_gateway"]
+COMMAND = [sys.executable, "-W", "error", "-m", "helios_desktop.service"]
 DEMO = {"username": "admin", "password": "admin123"}
 
 

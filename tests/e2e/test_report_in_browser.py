@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.export.report import write_report
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_desktop.demo.embedded_gateway import embedded_gateway
 from tests.support.browser import find_chromium
 from tests.support.monitors import demo_client, demo_config, recording_to
 from tests.support.reports import Element, read_page

@@ -12,7 +12,7 @@ from typing import Any, Final
 import pytest
 from aiohttp import web
 
-from helios_gateway import cli
+from helios_desktop.service import cli
 from tests.support.files import observations_in
 from tests.support.waiting import wait_until
 

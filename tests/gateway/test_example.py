@@ -15,7 +15,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_system.portable import IS_WINDOWS
 from tests.support.example_cluster import EXAMPLE, running_example
 from tests.support.waiting import until
 

@@ -11,9 +11,9 @@ from typing import Any
 import aiohttp
 import pytest
 
-from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.admission.connections import Port, PortError
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_system.portable import IS_WINDOWS
 from tests.support.etcd.cluster import free_port
 from tests.support.gateway import next_of, serving
 from tests.support.systems import posix_processes
@@ -168,7 +168,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
-        "helios_gateway",
+        "helios_desktop.service",
         "--port",
         "0",
         "--node",
@@ -199,7 +199,7 @@ async def test_closed_standard_output_does_not_stop_the_command() -> None:
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
-        "helios_gateway",
+        "helios_desktop.service",
         "--port",
         str(port),
         stdout=writing,
@@ -223,7 +223,7 @@ class NoQt:
         if name.partition(".")[0] in {"PySide6", "shiboken6", "qasync", "pyqtgraph"}:
             raise ModuleNotFoundError(name)
 sys.meta_path.insert(0, NoQt())
-from helios_gateway.cli import main
+from helios_desktop.service.cli import main
 sys.exit(main(sys.argv[1:]))
 """
     with socket.create_server(("127.0.0.1", 0)) as taken:
@@ -247,7 +247,7 @@ class InterruptAtAiohttp:
             os.kill(os.getpid(), signal.SIGINT)
 sys.meta_path.insert(0, InterruptAtAiohttp())
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell starts what runs behind it with Ctrl-C ignored
-from helios_gateway.cli import main
+from helios_desktop.service.cli import main
 sys.exit(main(["--port", "0"]))
 """
     process = await asyncio.create_subprocess_exec(

@@ -73,7 +73,7 @@ def test_reconfigured_log_has_one_handler_of_ours() -> None:
 @pytest.mark.slow
 def test_uvloop_is_used_if_installed(monkeypatch: pytest.MonkeyPatch) -> None:
     uvloop = import_uvloop()
-    from helios_gateway.service import _loop_factory  # noqa: PLC0415 - after the loop that it needs
+    from helios_desktop.service.service import _loop_factory  # noqa: PLC0415 - after the loop that it needs
 
     assert _loop_factory() is uvloop.new_event_loop
     monkeypatch.setitem(sys.modules, "uvloop", None)

@@ -4,15 +4,15 @@ from typing import Any
 
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.model.formatting import TimeStyle, moment
-from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.message_types import topic_of
 from helios_desktop.core.model.observation import Kind, Observation, Phase
-from helios_desktop.core.model.topics import Topic
 from helios_gateway.backend import NO_STATUS, NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault
 from helios_gateway.simulation.engine.raft_interface import RaftSettings
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.json_codec import encode
+from helios_protocol.message_types import topic_of
+from helios_protocol.topics import Topic
 from tests.support.fakes import START_S, FakeCluster
 
 STEPS_A_SECOND = 10

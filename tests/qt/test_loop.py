@@ -13,10 +13,10 @@ import pytest
 from PySide6.QtCore import QEventLoop, QTimer
 from PySide6.QtWidgets import QApplication, QDialog
 
-from helios_desktop.core.system.portable import IS_WINDOWS
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
+from helios_system.portable import IS_WINDOWS
+from helios_system.tasks import Tasks
 from tests.support.systems import posix_processes
 from tests.support.waiting import until
 

@@ -11,8 +11,6 @@ from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.formatting import TimeStyle, time_text
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import RangeDialog
@@ -20,6 +18,8 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, place, tip
 from tests.qt.scenes import check_picture, check_scene, check_text, scene_lines

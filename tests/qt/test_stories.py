@@ -10,11 +10,11 @@ import pytest
 
 from helios_desktop.core.model.formatting import TimeStyle, time_text
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.status.card_text import cards_of
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.wording.card_text import cards_of
 from helios_desktop.qt.wording.connection_text import shown_level
+from helios_protocol.timestamps import NS
 from tests.qt import user
 from tests.qt.scenes import check_text
 from tests.qt.test_scenes import settle

@@ -14,7 +14,6 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import (
     Cause,
@@ -25,20 +24,21 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import event_row
+from helios_desktop.demo.fault_client import DemoClient
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
-from helios_gateway.demo.fault_client import DemoClient
+from helios_protocol.endpoints import RestCall
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.topics import Topic
+from helios_system.tasks import Tasks
 
 NS = 1_000_000_000
 START_S = 1_700_000_000

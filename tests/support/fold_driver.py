@@ -10,7 +10,6 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
     Cause,
@@ -21,6 +20,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_protocol.endpoints import RestCall
 
 NS = 1_000_000_000
 START_S = 1_800_000_000

@@ -18,11 +18,11 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.timestamps import NS
 from tests.support.guide_server import EXAMPLES, message_text
 
 Mood = Literal["calm", "elections", "errors"]

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Fault, Incident, Title
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 
 def incident_of(

@@ -17,9 +17,9 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
-from helios_gateway.demo.embedded_gateway import EmbeddedGateway
-from helios_gateway.demo.fault_client import DemoClient
+from helios_desktop.demo.embedded_gateway import EmbeddedGateway
+from helios_desktop.demo.fault_client import DemoClient
+from helios_system.tasks import in_background
 from tests.support.waiting import until
 
 

@@ -12,8 +12,8 @@ from jeepney.io.asyncio import DBusConnection, DBusRouter, Proxy, open_dbus_conn
 from jeepney.low_level import HeaderFields, Message, MessageType
 from jeepney.wrappers import DBusAddress, new_method_return, new_signal
 
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.qt.alerts.notification_service import LAUNCHER, NAME, PATH
+from helios_system.tasks import in_background
 
 DBUS_DAEMON = shutil.which("dbus-daemon")
 _CONFIGURATION = """<busconfig><type>session</type><listen>unix:tmpdir=/tmp</listen><policy context="default">

@@ -17,9 +17,9 @@ from helios_desktop.core.model.observation import (
     ToolAccess,
     connection_observation,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
+from helios_protocol.timestamps import NS
 from tests.support.fold_driver import FoldDriver
 
 QUOTA = 2_000_000_000

@@ -17,10 +17,10 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.topics import ALL_TOPICS, Topic
 
 OBSERVER = "gw:8080"
 START_NS = 1_705_314_600_123_456_789

@@ -9,10 +9,10 @@ from helios_desktop.cli.terminal.page import Choices, page
 from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.timestamps import NS
 from tests.support.etcd.captures import START_NS, observations
 
 DOMAIN = ".eu-west-1.compute.internal"

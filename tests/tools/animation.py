@@ -16,9 +16,9 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
@@ -28,7 +28,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_protocol.timestamps import NS
 from tests.qt import user
 from tests.qt.graphs.driver import place
 from tests.support.waiting import until

@@ -21,8 +21,8 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.plugins import register_plugins
+from helios_system.tasks import in_background
 from tests.support.etcd.cluster import Cluster, EtcdError
 
 CALM_S: Final = 55

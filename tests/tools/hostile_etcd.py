@@ -29,8 +29,8 @@ from helios_desktop.core.monitor.allowance import MAX_FOUND_SESSIONS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.plugins import register_plugins
+from helios_system.tasks import in_background
 from tests.etcd.live.hostile_member import ATTACKS, METRICS, Asked, honest, serving
 
 MAX_LAG_S: Final = 0.5

@@ -30,9 +30,9 @@ from helios_desktop.core.sources.check_results import (
     Outcome,
     step_name,
 )
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.terminal import printable
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_system.tasks import in_background
+from helios_system.timeouts import wait_at_most
 
 CLOSE_TIMEOUT_S: Final = 4.0
 """How long to wait until an interrupted check has closed its connection."""

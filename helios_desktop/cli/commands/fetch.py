@@ -26,7 +26,6 @@ from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import DAY_NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import concatenate
@@ -36,6 +35,7 @@ from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySource
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.threads import in_thread
+from helios_protocol.timestamps import DAY_NS
 
 
 @dataclass(frozen=True)

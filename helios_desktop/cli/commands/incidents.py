@@ -31,12 +31,12 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text, log_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.sources.log_warnings import WARNINGS_TITLE, LogWarning, read_warnings
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import Progress
+from helios_protocol.timestamps import NS, format_timestamp
 
 
 @dataclass(frozen=True)

@@ -28,11 +28,11 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, Severity
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.system.threads import in_thread
+from helios_protocol.message_types import PERIODIC_TYPES
 
 
 @dataclass(frozen=True)

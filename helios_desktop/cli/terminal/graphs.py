@@ -22,7 +22,7 @@ from helios_desktop.core.graphs.samples import Samples, value_at, values_at
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import amount_text, rate_text
 from helios_desktop.core.model.member_colours import member_colours
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 FIXED_ROWS: Final = 3
 """The time axis, the leaders, and the title of the members' graph."""

@@ -24,7 +24,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.report import MemberReport, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 WIDE: Final = 110
 """From this width on, there is room for all columns."""

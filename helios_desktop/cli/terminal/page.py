@@ -18,9 +18,9 @@ from helios_desktop.core.model.formatting import age_text, date_text, length_tex
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.hindsight import doubts
+from helios_protocol.timestamps import NS
 
 RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
 _WIDE: Final = 100

@@ -19,7 +19,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.system.command_line import is_utf_8
 from helios_desktop.core.system.terminal import unescaped
-from helios_gateway.demo.fault_client import DemoClient
+from helios_desktop.demo.fault_client import DemoClient
 
 _JOB_SIGNALS: Final = [signal.Signals[name] for name in ("SIGTSTP", "SIGCONT") if name in signal.Signals.__members__]
 

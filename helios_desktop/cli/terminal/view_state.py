@@ -10,12 +10,12 @@ from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.timeline.row import Query, Row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
+from helios_protocol.names import sorted_names
 
 MAX_ROWS: Final = 500
 """How many incidents are listed, and how many rows of the timeline."""

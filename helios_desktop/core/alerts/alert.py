@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 AlertKey = tuple[AlertKind, str]
 """Kind and subject."""

@@ -19,7 +19,7 @@ from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import notification_log_of
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 
 
 class ClusterAlerting:

@@ -25,14 +25,14 @@ from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_time_text, plain_numbers
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
-from helios_desktop.core.system.portable import split_command, system_reason
-from helios_desktop.core.system.root import UntrustedError, check_trusted
-from helios_desktop.core.system.tasks import error_name
-from helios_desktop.core.system.timeouts import patient_timeout, wait_at_most
+from helios_protocol.timestamps import NS, format_timestamp
+from helios_system.portable import split_command, system_reason
+from helios_system.root import UntrustedError, check_trusted
+from helios_system.tasks import error_name
+from helios_system.timeouts import patient_timeout, wait_at_most
 
 COMMAND_TIMEOUT_S: Final = 30.0
 _MAX_TEXT_CHARACTERS: Final = 1_000

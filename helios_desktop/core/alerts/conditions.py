@@ -23,8 +23,8 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import CALM_NS, WITHDRAWAL, Certainty, Incident
 from helios_desktop.core.model.observation import RECEIVING
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 
 class EndedCondition(Struct, frozen=True, gc=False):

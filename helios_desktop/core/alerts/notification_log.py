@@ -14,8 +14,8 @@ from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
 from helios_desktop.core.alerts.channels import AlertChannel, Notification
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.clock import shifted
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ENTRIES: Final = 1_000
 """If a channel fails for longer than it takes to have this many alerts, the oldest resolved ones are dropped."""

@@ -31,15 +31,15 @@ from helios_desktop.core.alerts.conditions import Alerts
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.alerts.reconciler import EXCHANGE_CHECKS, LAG_CHECKS, OWN_KINDS, AlertCheck, Reconciler
 from helios_desktop.core.config.settings import AlertKind, AlertSettings
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.sources.net.retry import Backoff
 from helios_desktop.core.system.atomic_file import write_atomically
-from helios_desktop.core.system.root import check_trusted
-from helios_desktop.core.system.tasks import keep_running
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.timestamps import NS
+from helios_system.root import check_trusted
+from helios_system.tasks import keep_running
+from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
 """For how many checks a notification is left to the gateway that sends. That one may lack the channel, or a route."""

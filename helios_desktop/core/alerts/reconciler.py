@@ -27,7 +27,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alerts about this process, which no other recorder can send or resolve."""

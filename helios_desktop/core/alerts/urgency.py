@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Span
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
 """Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""

@@ -13,10 +13,10 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import ClusterState, LastSeen, ObserverState
 from helios_desktop.core.model.event import ClusterReset, Event, LeaderChange, NodeRestarted, OtherCluster
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import MONITOR, Kind, Observation
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.messages import PeerChange
+from helios_protocol.timestamps import EpochNs
 
 _SOURCE: Final = "last run"
 

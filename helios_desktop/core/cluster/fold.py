@@ -42,10 +42,7 @@ from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, Outdated
 from helios_desktop.core.model.event import ConnectionEvent, Event, one_line
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.message_summaries import message_summary
-from helios_desktop.core.model.message_types import PUSHED
-from helios_desktop.core.model.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 from helios_desktop.core.model.observation import (
     CONNECTED,
     FAILED,
@@ -62,6 +59,9 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.readers import READERS
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.message_types import PUSHED
+from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
 """Beyond this, the observers of removed members are forgotten."""

@@ -32,7 +32,6 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.health import ClusterHealth
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import (
     HELIOS_SOURCE,
     ConnectionChange,
@@ -41,7 +40,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.topics import Topic
 
 _MAX_OBSERVATIONS: Final = 5_000
 """Far more than a real state has. A manipulated one could have millions."""

@@ -14,12 +14,12 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.net.failures import explain
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""

@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
 StoredEvents = tuple[Event, ...] | None

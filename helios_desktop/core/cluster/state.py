@@ -17,7 +17,6 @@ from helios_desktop.core.model.event import Event, Gap, LatencyRise
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage, Span
-from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
 from helios_desktop.core.model.observation import (
     HELIOS_SOURCE,
     RECEIVING,
@@ -29,8 +28,9 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.messages import Snapshot, Stats, UptimeHistory
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
 """A status is stale after two missed periods, plus a second for the network."""

@@ -56,7 +56,7 @@ from helios_desktop.core.model.health import (
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import MONITOR, Cause, Kind, Observation
 from helios_desktop.core.model.report import MemberReport, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _REFRESH_NS: Final = NS // 2

@@ -10,14 +10,14 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.pace import Throttle
 from helios_desktop.core.sources.registry import accepts_tokens
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import ALL_TOPICS, Topic
 
 _UNLIMITED_BYTES: Final = 2**62
 

@@ -34,12 +34,12 @@ from helios_desktop.core.config.toml_file import (
     with_changes,
     without_table,
 )
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.registry import accepts_tokens
 from helios_desktop.core.system.atomic_file import write_atomically
+from helios_protocol.topics import ALL_TOPICS, Topic
 
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"

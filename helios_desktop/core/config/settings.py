@@ -6,7 +6,7 @@ from typing import Annotated, Final, Literal, get_args
 
 from msgspec import Meta, Struct
 
-from helios_desktop.core.config.setting_info import setting_info
+from helios_system.setting_info import setting_info
 
 ThemeChoice = Literal["system", "light", "dark"]
 TimesChoice = Literal["utc", "local", "relative"]

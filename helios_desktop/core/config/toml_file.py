@@ -11,7 +11,7 @@ from typing import Any, Final
 
 import platformdirs
 
-from helios_desktop.core.system.root import UntrustedError, check_trusted, resolve_output
+from helios_system.root import UntrustedError, check_trusted, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
 """A change takes some milliseconds."""

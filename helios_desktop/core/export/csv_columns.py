@@ -13,8 +13,8 @@ from helios_desktop.core.export.event_json import event_data, is_derived, row_da
 from helios_desktop.core.model.change_text import subject_of
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import moment, plain_numbers
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS
 
 BYTE_ORDER_MARK: Final = "\ufeff"
 """The start of a CSV file. Without it, Excel does not read UTF-8."""

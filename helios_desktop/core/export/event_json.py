@@ -11,12 +11,12 @@ import msgspec
 
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import CustomMetrics, StateChange
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
-from helios_desktop.core.model.timestamps import NS, format_timestamp, timestamp_or_none
 from helios_desktop.core.sources.registry import read_frame
 from helios_desktop.core.timeline.row import Row, event_row
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.messages import CustomMetrics, StateChange
+from helios_protocol.timestamps import NS, format_timestamp, timestamp_or_none
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
 """The documented keys of a message."""

@@ -17,10 +17,10 @@ from helios_desktop.core.export.markdown import markdown_header, markdown_lines
 from helios_desktop.core.export.meta import ExportMeta
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import moment
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.timeline.row import Row
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.timestamps import NS, format_timestamp
 
 Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
 """Yields the lines of a file below its header. A zone of None is local time."""

@@ -22,10 +22,10 @@ from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.sentences import members_text, names_text, plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.registry import SOURCES
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _DESCRIBED: Final = ("term", "commit_rate")
 """These graphs have no worst value. The sentences about the leader and the writes cover them."""

@@ -27,10 +27,10 @@ from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_tick
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS, EpochNs
 
 COLUMNS: Final = 600
 MAX_LANES: Final = 20

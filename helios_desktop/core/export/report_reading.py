@@ -26,9 +26,9 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, Within
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import slice_start
 from helios_desktop.core.recordings.state_at import all_roles
+from helios_protocol.timestamps import EpochNs
 
 MAX_INCIDENT_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2

@@ -14,8 +14,8 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
 from helios_desktop.core.model.sentences import as_sentence, capitalized
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.registry import SOURCES
+from helios_protocol.timestamps import EpochNs
 
 _BRIEF_S: Final = 2
 _DATA_TITLES: Final = {

@@ -12,8 +12,8 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import Topic
 
 
 class Band(NamedTuple):

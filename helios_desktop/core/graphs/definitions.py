@@ -40,11 +40,11 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
     two_digits,
 )
-from helios_desktop.core.model.messages import MAX_METRICS
-from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.messages import MAX_METRICS
+from helios_protocol.names import name_order
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 
 LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"

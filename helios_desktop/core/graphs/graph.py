@@ -40,9 +40,9 @@ from helios_desktop.core.graphs.samples import (
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
-from helios_desktop.core.model.names import name_order
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.names import name_order
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 _POINTER_PX: Final = 4
 """The pointer finds a spike that is at most this far away."""

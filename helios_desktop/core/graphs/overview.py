@@ -19,7 +19,7 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
 )
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6

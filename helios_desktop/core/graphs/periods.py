@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.samples import SAME_TIME_S
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 
 class SeriesSource(Protocol):

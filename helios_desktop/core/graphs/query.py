@@ -29,10 +29,10 @@ from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import ReplayPosition, all_roles, position_at, state_at
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 MAX_BYTES: Final = 256 * 1024 * 1024
 """For one query: about two weeks of three etcd members. Of older checkpoints, only the extremes are kept."""

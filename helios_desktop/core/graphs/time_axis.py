@@ -23,7 +23,7 @@ from helios_desktop.core.model.formatting import (
     with_unit,
     zone_label,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 """The shortest visible range: messages have no finer times."""
 _STEPS_S: Final = (

@@ -30,8 +30,8 @@ from helios_desktop.core.journal.writer_thread import (
     WriterThread,
 )
 from helios_desktop.core.model.event import RecordedObservation
-from helios_desktop.core.system.portable import sqlite_uri
-from helios_desktop.core.system.root import check_opened, resolve_output
+from helios_system.portable import sqlite_uri
+from helios_system.root import check_opened, resolve_output
 
 _log = logging.getLogger(__name__)
 

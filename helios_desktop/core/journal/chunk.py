@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 from helios_desktop.core.journal.errors import DamagedError, wrong_type_error
 from helios_desktop.core.model import compression
 from helios_desktop.core.model.observation import Int64, Kind, Observation
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 MAX_LINES: Final = 500
 MAX_CHARACTERS: Final = 256 * 1024

@@ -19,7 +19,7 @@ from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReade
 from helios_desktop.core.journal.writer import NOT_FETCHED, PUT_CHECKPOINT, PUT_GAP, RecordingGap
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event_filter import Within
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 _EVENTS_PER_STEP: Final = 1_000
 

@@ -19,9 +19,9 @@ from helios_desktop.core.journal.errors import (
     wrong_type_error,
 )
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
-from helios_desktop.core.system.portable import sqlite_uri
-from helios_desktop.core.system.root import check_opened, check_owner, is_trusted, resolve_output
 from helios_desktop.core.system.threads import is_cancelled
+from helios_system.portable import sqlite_uri
+from helios_system.root import check_opened, check_owner, is_trusted, resolve_output
 
 BUSY_S: Final = 5.0
 _SMALL_TABLES: Final = ("run", "gap", "note", "meta")

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
-from helios_desktop.core.model.messages import Malformed, PeerChange, StateChange
 from helios_desktop.core.model.observation import Int64, Kind, Observation
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.sources.registry import read_frame
+from helios_protocol.message_types import PERIODIC_TYPES
+from helios_protocol.messages import Malformed, PeerChange, StateChange
+from helios_protocol.timestamps import EpochNs
 
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
 """The length up to which a message is copied into each event that follows from it. Its chunk has all of it."""

@@ -34,7 +34,6 @@ from helios_desktop.core.journal.manifest import MANIFEST, Manifest, compute_man
 from helios_desktop.core.journal.missing_source import missing_source
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.files import (
     PARTS,
     WAL_SUFFIX,
@@ -44,9 +43,10 @@ from helios_desktop.core.system.files import (
     restore_moved,
     temporary_sibling,
 )
-from helios_desktop.core.system.portable import join_command
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.system.version import program_version
+from helios_protocol.timestamps import EpochNs
+from helios_system.portable import join_command
 
 _HEADER_BYTES: Final = 100
 _MAGIC: Final = b"SQLite format 3\x00"

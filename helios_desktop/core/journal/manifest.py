@@ -14,7 +14,7 @@ from helios_desktop.core.journal.reader import JournalReader, RunRow
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES, VERSION
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Int64
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 MANIFEST: Final = "manifest"
 """The manifest's key in `meta`. A journal has no manifest, because it grows."""

@@ -10,9 +10,9 @@ import msgspec
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.model.compression import decompress
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Kind, connection_change
 from helios_desktop.core.sources.registry import SOURCES
+from helios_protocol.json_codec import DECODE_ERRORS
 
 _RELEASED: Final = frozenset({"etcd", "etcd logs"})
 """The names that releases write. Any other is that of a later version, whose events are shown as recorded."""

@@ -6,7 +6,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 MAX_CHARACTERS: Final = 2_000
 _HARMFUL: Final = re.compile(

@@ -23,7 +23,7 @@ from helios_desktop.core.journal.notes import PutNote, RemoveNote
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 PUT_CHECKPOINT: Final = "INSERT OR IGNORE INTO checkpoint VALUES (?, ?, ?, ?, ?, ?, ?)"
 PUT_GAP: Final = "INSERT INTO gap (since_ns, until_ns, reason, lost) VALUES (?, ?, ?, ?)"

@@ -34,8 +34,8 @@ from helios_desktop.core.journal.writer import Checkpoint, Describe, Item, NewRu
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.event_budget import metrics_bytes
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.files import WriterLock, inode_of, size_of
+from helios_protocol.timestamps import EpochNs
 
 MAX_BYTES: Final = 64 * 1024 * 1024
 ITEM_BYTES: Final = 400

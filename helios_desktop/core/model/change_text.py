@@ -18,9 +18,9 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_types import OTHER_CLUSTER
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
-from helios_desktop.core.model.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
+from helios_protocol.timestamps import NS
 
 _ADDED_WORDS: Final = {
     "snapshot": "took a at in",

@@ -15,13 +15,13 @@ from helios_desktop.core.model.formatting import age_text, duration_text, latenc
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.legacy_incident import upgraded_incident, upgraded_outages
 from helios_desktop.core.model.message_summaries import message_summary
-from helios_desktop.core.model.message_types import SUBSCRIPTIONS
-from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import members_text, plural
-from helios_desktop.core.model.timestamps import NS, EpochNs, timestamp_or_none
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.message_types import SUBSCRIPTIONS
+from helios_protocol.messages import Body, PeerChange, Snapshot, StateChange
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs, timestamp_or_none
+from helios_protocol.topics import Topic
 
 
 def _with_term(text: str, term: int | None) -> str:

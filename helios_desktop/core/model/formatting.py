@@ -13,7 +13,7 @@ from datetime import UTC, datetime, timedelta, tzinfo
 from enum import StrEnum
 from typing import Final
 
-from helios_desktop.core.model.timestamps import DAY_NS, NS, NS_PER_MS, EpochNs
+from helios_protocol.timestamps import DAY_NS, NS, NS_PER_MS, EpochNs
 
 UNKNOWN: Final = "—"
 NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"

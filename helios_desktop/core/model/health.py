@@ -14,7 +14,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Clue, Votes
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 
 class Health(StrEnum):

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, plain_numbers
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence, members_text
-from helios_desktop.core.model.timestamps import NS, EpochNs, timestamp_or_none
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""

@@ -11,7 +11,7 @@ from msgspec import Meta, Struct
 
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Certainty, Fault
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _MAX_COPIED_BYTES: Final = 1_000_000
 """Each member gets a copy of the cause and the detail. A manipulated file could fill the memory with them."""

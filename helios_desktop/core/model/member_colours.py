@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from itertools import cycle
 from typing import Final, Literal, NamedTuple
 
-from helios_desktop.core.model.names import sorted_names
+from helios_protocol.names import sorted_names
 
 Stroke = Literal["solid", "dashed", "dotted"]
 

@@ -3,7 +3,8 @@
 from functools import singledispatch
 
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.model.sentences import plural
+from helios_protocol.messages import (
     Body,
     CustomMetrics,
     Latency,
@@ -20,9 +21,8 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.names import name_order
-from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import parse_duration
+from helios_protocol.names import name_order
+from helios_protocol.timestamps import parse_duration
 
 
 @singledispatch

@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.timestamps import NS, EpochNs, parse_timestamp
+from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 
 STATUS_PERIOD_S: Final = 5.0
 """How often a Helios gateway sends a status (guide, "Status Update")."""

@@ -14,7 +14,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown, ToolAccess
+from helios_protocol.messages import (
     LAST_TIME_S,
     MAX_TEXT,
     BoundedInt,
@@ -26,8 +27,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown, ToolAccess
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 T = TypeVar("T")
 

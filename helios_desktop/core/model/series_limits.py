@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 PLANNED_NS: Final = 60 * NS
 """In maintenance, a member is started within this time."""

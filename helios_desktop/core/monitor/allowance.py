@@ -7,9 +7,9 @@ from typing import Final
 from helios_desktop.core.journal.events import MAX_COPIED_CHARACTERS
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import MONITOR
-from helios_desktop.core.model.timestamps import MINUTE_NS, NS
+from helios_protocol.message_types import PERIODIC_TYPES
+from helios_protocol.timestamps import MINUTE_NS, NS
 
 MAX_FOUND_SESSIONS: Final = 16
 """The sessions that member lists can open. Each has its own limits, and one server can pose as many members."""

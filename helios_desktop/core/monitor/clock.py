@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import Kind, Observation, connection_change, connection_observation
 from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.system.portable import elapsed_ns
+from helios_protocol.timestamps import EpochNs
+from helios_system.portable import elapsed_ns
 
 
 def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], EpochNs]:

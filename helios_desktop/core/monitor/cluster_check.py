@@ -18,8 +18,8 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.registry import member_source
-from helios_desktop.core.system.tasks import in_background
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_system.tasks import in_background
+from helios_system.timeouts import wait_at_most
 
 MEMBERS_WITHIN_S: Final = 10.0
 """Members are found after the second status, and over SSH each of them needs a login."""

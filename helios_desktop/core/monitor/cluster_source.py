@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 
 class ClusterSource(Protocol):

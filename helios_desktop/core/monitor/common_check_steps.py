@@ -12,13 +12,10 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.messages import Malformed, ServerError, Status
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Observation, Phase, tick
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
     CheckStep,
@@ -43,7 +40,10 @@ from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejecti
 from helios_desktop.core.sources.net.x509 import X509
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, MemberSource, SessionOptions, SourceSession
-from helios_desktop.core.system.tasks import in_background
+from helios_protocol.messages import Malformed, ServerError, Status
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0
 """Metrics are read every two seconds, and several ports may have to be tried."""

@@ -5,7 +5,6 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from msgspec.structs import asdict
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.check_results import (
     STATUS_WITHIN_S,
     WATCH_S,
@@ -16,6 +15,7 @@ from helios_desktop.core.sources.check_results import (
 )
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_protocol.timestamps import NS, EpochNs
 
 
 def check_plan(address: Address) -> Sequence[CheckStep]:

@@ -27,8 +27,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.clock import Clock, shifted
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_BATCH: Final = 64
 """Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""

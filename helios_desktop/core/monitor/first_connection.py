@@ -8,11 +8,11 @@ from typing import Final
 from helios_desktop.core.cluster.ingest.connection_stats import missing_status_cause
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.messages import Malformed, ServerError
 from helios_desktop.core.model.observation import CONNECTED, FAILED, RECEIVING, Cause, ClockChange, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER, FailureMessage, explain
 from helios_desktop.core.system.terminal import printable
+from helios_protocol.messages import Malformed, ServerError
+from helios_protocol.timestamps import NS
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
 """Two status periods of a gateway, and a second more than a session waits for its first response."""

@@ -12,7 +12,7 @@ from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.histories import ClusterKey, key_of
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
-from helios_desktop.core.system.tasks import Tasks, shielded
+from helios_system.tasks import Tasks, shielded
 
 OnMonitor = Callable[[Monitor], None]
 """Receives each new monitor of a cluster."""

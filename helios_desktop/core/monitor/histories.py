@@ -23,10 +23,10 @@ from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.paths import DEMO, SUFFIX, is_set_aside, journal_path
 from helios_desktop.core.journal.retention import delete_before
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.state_at import run_ends
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
+from helios_protocol.timestamps import NS, EpochNs
 
 _SAVED: Final = "profile-"
 _ADDED_TO_NAME: Final = re.compile(r"(_\d+)?(-(damaged|earlier-format)-\d{8}T\d{6}.*)?$")

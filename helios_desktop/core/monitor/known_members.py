@@ -17,14 +17,14 @@ import msgspec
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.atomic_file import write_atomically
-from helios_desktop.core.system.root import check_trusted
 from helios_desktop.core.system.threads import in_thread
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.messages import MAX_MEMBERS
+from helios_system.root import check_trusted
 
 _MAX_BYTES: Final = 1024 * 1024
 _SOCKET_STARTS: Final = ("/", "@")

@@ -8,11 +8,11 @@ from itertools import chain
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.cluster_check import keep_logins, release_logins_later
 from helios_desktop.core.sources.registry import LIVE_SOURCES, member_source
 from helios_desktop.core.sources.source import FilesError, MemberSource, OnProgress
-from helios_desktop.core.system.tasks import Tasks
+from helios_protocol.timestamps import EpochNs
+from helios_system.tasks import Tasks
 
 
 @dataclass

@@ -24,7 +24,6 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.report import safe_name
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.allowance import (
     MAX_FOUND_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
@@ -41,7 +40,8 @@ from helios_desktop.core.sources.net.retry import Retries
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
-from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import error_name, keep_running, run_until_first_end
 
 READ_CREDENTIALS_NS: Final = 5 * NS
 """How often to check for new credentials while a session is rejected."""

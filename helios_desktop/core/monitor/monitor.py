@@ -45,8 +45,6 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import Clock
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.core.monitor.feeds import DirectFeed, Feed, RelayedFeed
@@ -60,6 +58,8 @@ from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
 from helios_desktop.core.system.time_zone import reload_time_zone
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""

@@ -4,11 +4,11 @@ from typing import Final
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_missing_status, is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.message_types import MESSAGE_TYPES
-from helios_desktop.core.model.messages import Body, CustomMetrics, Status, UptimeHistory
 from helios_desktop.core.model.observation import RECEIVING, Phase
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.message_types import MESSAGE_TYPES
+from helios_protocol.messages import Body, CustomMetrics, Status, UptimeHistory
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 PUSH_TIMEOUT_NS: Final = 30 * NS
 """Three times the slowest period: a topic that was pushed within this time need not be polled."""

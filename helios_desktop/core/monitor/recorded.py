@@ -21,16 +21,16 @@ from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
 from helios_desktop.core.journal.writer_thread import Opening, RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.histories import History, choose_history, key_of, read_last_seen
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.files import is_locked, remove, remove_lock
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import in_background
 
 
 def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:

@@ -18,13 +18,13 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap, Writer
-from helios_desktop.core.model.endpoints import MAX_RECORDING_NS
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.saving import insert
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import Download
 from helios_desktop.core.system.threads import in_thread
+from helios_protocol.endpoints import MAX_RECORDING_NS
+from helios_protocol.timestamps import EpochNs
 
 _ATTEMPTS: Final = 5
 _MAX_WAIT_S: Final = 600.0

@@ -15,7 +15,6 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError, op
 from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.saving import rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
@@ -23,6 +22,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.threads import Progress, is_cancelled, run_with_progress
+from helios_protocol.timestamps import EpochNs
 
 _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 """A larger recording is not checked for damage before it is shown, because that takes too long."""

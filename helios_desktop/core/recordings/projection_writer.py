@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.projection import ClusterProjection
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.model.event import RecordedObservation
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 
 def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:

@@ -41,8 +41,8 @@ from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import Within
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
+from helios_protocol.timestamps import EpochNs
 
 
 def save(

@@ -8,7 +8,7 @@ from decimal import Decimal
 from typing import Final
 
 from helios_desktop.core.model.formatting import moment
-from helios_desktop.core.model.timestamps import MAX_TIME_NS, NS, EpochNs, parse_timestamp
+from helios_protocol.timestamps import MAX_TIME_NS, NS, EpochNs, parse_timestamp
 
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
 _PART: Final = re.compile(r"(\d+(?:\.\d+)?)([smhd]?)", re.ASCII)

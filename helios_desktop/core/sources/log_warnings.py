@@ -6,9 +6,9 @@ from typing import Annotated, Final
 import msgspec
 
 from helios_desktop.core.model.formatting import count_text, duration_text
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.system.terminal import printable
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.timestamps import EpochNs
 
 WARNINGS_TITLE: Final = "Last errors, and warnings that no incident explains"
 WARNING_COLUMNS: Final = ("Member", "Level", "Count", "Worst", "First", "Last", "Message")

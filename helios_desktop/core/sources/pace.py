@@ -5,7 +5,7 @@ import math
 from typing import Final
 
 from helios_desktop.core.model.observation import MAX_SLOWDOWN
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 CALM_LEVELS: Final = math.log2(MAX_SLOWDOWN)
 """Up to this level, only calm clusters are polled less often."""

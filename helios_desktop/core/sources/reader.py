@@ -6,10 +6,10 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
-from helios_desktop.core.model.messages import DecodedFrame
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Capabilities, MemberReport
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.messages import DecodedFrame
+from helios_protocol.topics import Topic
 
 M = TypeVar("M")
 

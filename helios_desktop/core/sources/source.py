@@ -18,10 +18,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final, Protocol, runtime_checkable
 
-from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.check_results import CheckStep, Steps, Verdict
 from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.net.address import Address
@@ -30,6 +27,9 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.proxies import FindProxy
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.reader import Reader
+from helios_protocol.messages import Body
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import ALL_TOPICS, Topic
 
 Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
 """`GatewaySession.download_recording`"""

@@ -12,7 +12,7 @@ from typing import Any, TextIO
 import click
 
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_system.portable import IS_WINDOWS
 
 
 class OutputError(click.ClickException):

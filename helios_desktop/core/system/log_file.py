@@ -25,7 +25,7 @@ LEVELS: Final = ("debug", "info", "warning", "error")
 MAX_BYTES: Final = 1_000_000
 """The size at which the log is rotated. One older file is kept."""
 LOCK_TIMEOUT_S: Final = 1.0
-_LOGGERS: Final = {"helios_desktop": logging.DEBUG, "helios_gateway": logging.WARNING}
+_LOGGERS: Final = {"helios_desktop": logging.DEBUG, "helios_system": logging.DEBUG, "helios_gateway": logging.WARNING}
 """Loggers and their lowest levels. The demo's gateway would log each request."""
 _SECRETS: Final = (
     re.compile(r"(?i)\b(?:bearer|basic)\s+\S+"),

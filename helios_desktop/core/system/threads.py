@@ -8,7 +8,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from typing import Final, TypeVar
 
-from helios_desktop.core.system.tasks import shielded
+from helios_system.tasks import shielded
 
 T = TypeVar("T")
 Progress = Callable[[float], None]

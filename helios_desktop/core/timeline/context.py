@@ -33,15 +33,15 @@ from helios_desktop.core.model.event import (
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import CALM_NS, Incident
-from helios_desktop.core.model.message_types import SUBSCRIPTIONS
-from helios_desktop.core.model.messages import StateChange
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
+from helios_protocol.message_types import SUBSCRIPTIONS
+from helios_protocol.messages import StateChange
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
 
 CONTEXT_TYPES: Final = frozenset(
     {"leader_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}

@@ -36,13 +36,13 @@ from helios_desktop.core.model.incident import (
     Outage,
     nodes_of,
 )
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
 from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, with_noun
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.faults import rows_of_incident
 from helios_desktop.core.timeline.grouping import group_repeats, most_important
 from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
 
 MIN_RANGE_NS: Final = 60 * NS
 MAX_MARKS: Final = 30

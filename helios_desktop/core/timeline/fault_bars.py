@@ -11,9 +11,9 @@ from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident import nodes_of
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.hindsight import is_trouble
 from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS, EpochNs
 
 
 class FaultBar(NamedTuple):

@@ -9,9 +9,9 @@ from typing import Final
 
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
-from helios_desktop.core.model.message_types import types_of
-from helios_desktop.core.model.timestamps import MAX_TIME_NS, format_timestamp, parse_timestamp
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.message_types import types_of
+from helios_protocol.timestamps import MAX_TIME_NS, format_timestamp, parse_timestamp
+from helios_protocol.topics import Topic
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
 _SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}

@@ -33,8 +33,8 @@ from helios_desktop.core.model.incident import Certainty, Fault, Incident, Outag
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.timestamps import NS, EpochNs
 
 _UNSEEN: Final = frozenset({"no_data", "monitor_suspended"})
 _DISCONNECTED: Final = frozenset({"connection_lost", "connection_failed"})

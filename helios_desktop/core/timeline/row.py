@@ -15,10 +15,10 @@ from helios_desktop.core.model.event import Event, LeaderChange, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
-from helios_desktop.core.model.messages import Malformed, StateChange, Unknown
 from helios_desktop.core.model.report import Role, role_of
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.message_types import PERIODIC_TYPES
+from helios_protocol.messages import Malformed, StateChange, Unknown
+from helios_protocol.timestamps import EpochNs
 
 
 class RowKind(StrEnum):

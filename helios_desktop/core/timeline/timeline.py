@@ -20,12 +20,12 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.recordings.state_at import run_ends, state_before
 from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
 from helios_desktop.core.timeline.grouping import LANDMARKS
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
+from helios_protocol.timestamps import EpochNs
 
 
 @dataclass(frozen=True)

@@ -9,12 +9,12 @@ from helios_desktop.core.cluster.rules.rule import Procedure, Step
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.advice.commands import build_command
 from helios_desktop.etcd.failures import MORE_SESSIONS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.process.open_files import limit_text
 from helios_desktop.etcd.rules.storage.space import forecast_text
+from helios_protocol.timestamps import NS
 
 _URLS: Final[dict[str, str]] = {
     Procedure.BACK_UP: procedures.BACK_UP,

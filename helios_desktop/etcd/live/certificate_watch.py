@@ -4,9 +4,9 @@ import logging
 from collections.abc import Callable
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.live.routes.route import Route
+from helios_protocol.timestamps import NS
 
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 RETRY_CERTIFICATE_NS: Final = 60 * NS

@@ -14,13 +14,13 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.etcd.live.responses import StatusResponse, hexadecimal, sender_of
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_protocol.messages import MAX_MEMBERS
 
 _SAMPLES: Final = 5
 _MAX_CALLS: Final = 60

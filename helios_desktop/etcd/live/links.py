@@ -11,8 +11,8 @@ from msgspec import Struct
 
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import PeerRoundTrip, Sourced
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live.metrics import SENT, Scrape
+from helios_protocol.timestamps import NS
 
 _BEAT_NS: Final = 5 * NS // 3
 _BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.model.report import MemberReport, ProvedCondition, safe_name
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.starts import STARTING, find_failure, last_failure
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.redaction import scrubbed
+from helios_protocol.timestamps import NS
 
 LOG_END: Final = "end of the log"
 """The source of the observation."""

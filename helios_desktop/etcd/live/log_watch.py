@@ -8,11 +8,11 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.live.log_end import WITH_LOG, log_end_of
 from helios_desktop.etcd.live.node_log import LogRequest
 from helios_desktop.etcd.live.routes.route import Route
+from helios_protocol.timestamps import NS
 
 FIRST_PAUSE_NS: Final = 2 * NS
 MAX_PAUSE_NS: Final = 600 * NS

@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -24,6 +23,7 @@ from helios_desktop.etcd.live.routes.choice import open_route
 from helios_desktop.etcd.live.routes.route import Route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
+from helios_protocol.messages import MAX_MEMBERS
 
 TRY_TIMEOUT_S: Final = 1.5
 RETRY_S: Final = 30.0

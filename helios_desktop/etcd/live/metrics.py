@@ -11,8 +11,8 @@ from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
 
-from helios_desktop.core.model.messages import MAX_INT64, Stats
 from helios_desktop.core.model.report import DiskWrites
+from helios_protocol.messages import MAX_INT64, Stats
 
 
 class _Histogram(NamedTuple):

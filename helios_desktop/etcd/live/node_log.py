@@ -15,7 +15,6 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.system.threads import in_thread, is_cancelled
 from helios_desktop.etcd.distributions import LOG_FILES, LOG_UNITS
@@ -23,6 +22,7 @@ from helios_desktop.etcd.logs.parse.line import LogFile
 from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_desktop.etcd.logs.parse.redaction import safe_text
 from helios_desktop.etcd.ssh.process import Process
+from helios_protocol.timestamps import NS
 
 SCRIPT: Final = (
     'now=$(date +%s); echo "$now"; since=$((now - $1)); size=$2;'

@@ -12,9 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text, size_text
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.sentences import members_text, names_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import MEMBER, CallError
 from helios_desktop.core.sources.net.retry import needs_user
@@ -30,6 +28,8 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.logs.contents import contents_since
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _MAX_BYTES: Final = 1 << 29
 _TIMEOUT_S: Final = 900

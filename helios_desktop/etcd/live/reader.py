@@ -7,7 +7,6 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import LAST_TIME_S, MAX_INT64, Uptime
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation
 from helios_desktop.core.model.report import (
     Capabilities,
@@ -23,7 +22,6 @@ from helios_desktop.core.model.report import (
     with_measurement,
     with_status,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reader, Reading
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
@@ -47,6 +45,8 @@ from helios_desktop.etcd.live.responses import (
     is_count,
     parse,
 )
+from helios_protocol.messages import LAST_TIME_S, MAX_INT64, Uptime
+from helios_protocol.timestamps import NS
 
 CAPABILITIES: Final = Capabilities(
     server="member",

@@ -13,12 +13,12 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import MAX_INT64, MAX_MEMBERS, MAX_TEXT, BoundedInt, Text
 from helios_desktop.core.model.report import Alarm, Role, safe_name
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.address import WILDCARD_HOSTS
 from helios_desktop.etcd.live.metrics import Amount
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.messages import MAX_INT64, MAX_MEMBERS, MAX_TEXT, BoundedInt, Text
+from helios_protocol.timestamps import NS
 
 # The observations of the calls are named after their paths in etcd's JSON API, which has the same form.
 STATUS: Final = "POST /v3/maintenance/status"

@@ -14,9 +14,9 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.http import parse_date
-from helios_desktop.core.system.timeouts import patient_timeout
 from helios_desktop.etcd.live.metrics import Metrics, read_metrics
 from helios_desktop.etcd.live.routes.route import Route
+from helios_system.timeouts import patient_timeout
 
 METRICS_TIMEOUT_S: Final = 3.0
 KEPT_STREAM_TIMEOUT_S: Final = 600.0

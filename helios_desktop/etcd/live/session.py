@@ -24,13 +24,10 @@ from helios_desktop.core.model.observation import (
     ToolAccess,
     connection_observation,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.source import DataPosition, SessionOptions
-from helios_desktop.core.system.tasks import run_until_first_end
-from helios_desktop.core.system.timeouts import patient_timeout, wait_at_most
 from helios_desktop.etcd.live.certificate_watch import CertificateWatch
 from helios_desktop.etcd.live.etcdctl import with_user
 from helios_desktop.etcd.live.front import list_of_seen, member_behind, read_from
@@ -60,6 +57,9 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import STATUS_TIMEOUT_S, EtcdClient
 from helios_desktop.etcd.live.rpc.data_hash import hash_data
 from helios_desktop.etcd.live.scraper import Scraper
+from helios_protocol.timestamps import NS
+from helios_system.tasks import run_until_first_end
+from helios_system.timeouts import patient_timeout, wait_at_most
 
 METRICS_OFFSET_NS: Final = NS // 20
 """The metrics are read after the status, which would otherwise wait for them."""

@@ -11,7 +11,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.alarms import find_alarms
 from helios_desktop.etcd.logs.findings.churn import (
     crash_loop_faults,
@@ -34,6 +33,7 @@ from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id
 from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, MemberLog, SpanNs, identify
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes
 from helios_desktop.etcd.logs.timeline.members import MemberTimeline, Run
+from helios_protocol.timestamps import NS
 
 _SLOWNESS: Final = frozenset({"slow_disk", "disk_hangs"})
 _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})

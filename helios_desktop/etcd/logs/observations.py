@@ -23,10 +23,10 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.report import ListedMember, ProvedCondition, safe_name
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.parse.line import LogLine
 from helios_desktop.etcd.logs.reader import NAME, Conclusion, State
+from helios_protocol.timestamps import NS, format_timestamp
 
 _MOMENT_NS: Final = NS // 1000
 _SEVERITIES: Final = {

@@ -8,9 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.legacy_incident import upgraded_outages
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import (
     Capabilities,
@@ -23,8 +21,10 @@ from helios_desktop.core.model.report import (
     Sourced,
     with_status,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reader, Reading
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.messages import MAX_MEMBERS
+from helios_protocol.timestamps import NS
 
 NAME: Final = "etcd logs"
 """The name of the source. It is no scheme, so no address can have it."""

@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 STANDS_NS: Final = 7 * NS // 2
 """Our choice: two intervals between measurements, which can be a little short."""

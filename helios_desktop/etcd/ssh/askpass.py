@@ -16,7 +16,7 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.system.portable import allows_scripts, create_pipe
+from helios_system.portable import allows_scripts, create_pipe
 
 # Opening a named pipe in both directions never blocks, even if this program has been killed. Without an answer, `ssh`
 # must end: it would try an empty password.

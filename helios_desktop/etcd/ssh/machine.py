@@ -15,13 +15,13 @@ from helios_desktop.core.sources.net.address import Address, is_ssh_host, jump_h
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, needs_user
-from helios_desktop.core.system.portable import IS_WINDOWS
-from helios_desktop.core.system.tasks import run_until_first_end, uninterrupted
 from helios_desktop.etcd.ssh.askpass import SshQuestion
 from helios_desktop.etcd.ssh.errors import login_failure, needs_password, sudo_failure
 from helios_desktop.etcd.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Master, NotStartedError, SshChannel
 from helios_desktop.etcd.ssh.process import Process
 from helios_desktop.etcd.ssh.questions import Conversation, Secret, SshQuestions, secrets_for
+from helios_system.portable import IS_WINDOWS
+from helios_system.tasks import run_until_first_end, uninterrupted
 
 CONNECT_TIMEOUT_S: Final = 5
 LOGIN_TIMEOUT_S: Final = 30.0

@@ -19,10 +19,10 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.system.tasks import uninterrupted
 from helios_desktop.etcd.ssh.askpass import Askpass, SshQuestion, secret_line
 from helios_desktop.etcd.ssh.errors import SSH_EXIT_CODE, last_line, login_failure
 from helios_desktop.etcd.ssh.process import Process
+from helios_system.tasks import uninterrupted
 
 QUERY_TIMEOUT_S: Final = 10.0
 START_TIMEOUT_S: Final = 60.0

@@ -9,7 +9,7 @@ from typing import Final, cast
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.system.process import end_process_group
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_system.timeouts import wait_at_most
 
 _MAX_ERROR_BYTES: Final = 16_384
 _GRACE_S: Final = 1.0

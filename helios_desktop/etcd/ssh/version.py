@@ -5,9 +5,9 @@ import subprocess
 from typing import Final
 
 from helios_desktop.core.sources.check_results import Verdict, note, ok
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.system_libraries import install_command, package_here
 from helios_desktop.etcd.failures import INSTEAD_OF_SSH
+from helios_system.portable import IS_WINDOWS
 
 _SSH_TIMEOUT_S: Final = 20.0
 _OPENSSH: Final = re.compile(rb"OpenSSH_\D*(\d+)\.(\d+)")

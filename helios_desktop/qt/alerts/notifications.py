@@ -15,9 +15,9 @@ from helios_desktop.core.model.formatting import TimeStyle, length_text, time_te
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings
+from helios_system.tasks import Tasks
 
 _MAX_TEXT_LENGTH: Final = 400
 """In characters. Parts of the text can come from a server."""

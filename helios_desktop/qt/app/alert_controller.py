@@ -8,8 +8,6 @@ from typing import TYPE_CHECKING
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.system.portable import IS_LINUX
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, Notice
@@ -17,6 +15,8 @@ from helios_desktop.qt.alerts.tray import Tray
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_system.portable import IS_LINUX
+from helios_system.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.alerts.notification_service import NotificationService

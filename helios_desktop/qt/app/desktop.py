@@ -27,9 +27,9 @@ from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.process import exit_signals
-from helios_desktop.core.system.tasks import Tasks, uninterrupted
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
+from helios_desktop.demo.demo_cluster import why_no_demo
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
@@ -40,7 +40,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import THEMES, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
-from helios_gateway.demo.demo_cluster import why_no_demo
+from helios_system.tasks import Tasks, uninterrupted
 
 SESSION_FILE: Final = "last_open.json"
 """The session file, next to the folder of the journals."""

@@ -14,7 +14,6 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.login_path import remember_login_path
@@ -22,7 +21,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.threads import in_thread
-from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
+from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
+from helios_protocol.timestamps import EpochNs
 
 _FIRST_RETENTION_S: Final = 15.0
 """By then, the clusters of the last session have opened their journals."""

@@ -18,11 +18,11 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.atomic_file import write_atomically
-from helios_desktop.core.system.tasks import report_error
 from helios_desktop.core.system.threads import in_thread
+from helios_desktop.demo.demo_cluster import why_no_demo
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
-from helios_gateway.demo.demo_cluster import why_no_demo
+from helios_system.tasks import report_error
 
 SUCCESS_AFTER_S: Final = 10.0
 """A start that runs for this long was successful."""

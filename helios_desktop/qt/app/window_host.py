@@ -12,13 +12,12 @@ from helios_desktop.core.config.secrets import WAITING
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
 from helios_desktop.core.recordings.opening import Opener
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.demo.demo_cluster import why_no_demo
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
@@ -26,7 +25,8 @@ from helios_desktop.qt.shown import live_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import why_no_demo
+from helios_protocol.timestamps import EpochNs
+from helios_system.tasks import Tasks
 
 
 class WindowHost:

@@ -17,7 +17,6 @@ from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.histories import list_histories
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
@@ -33,6 +32,7 @@ from helios_desktop.qt.widgets.painting import (
     is_production,
 )
 from helios_desktop.qt.wording.connection_text import gateways_text
+from helios_protocol.timestamps import EpochNs
 
 _RECENT: Final = "recordings/recent"
 _MAX_RECENT: Final = 8

@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.formatting import TimeStyle, date_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.tls import Tls, TrustError
 from helios_desktop.core.sources.net.x509 import read_pem
+from helios_protocol.timestamps import NS
 
 _MAX_BYTES: Final = 2**20
 _KEY: Final = b"PRIVATE KEY-----"

@@ -16,7 +16,6 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import Outcome
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_summary import CheckSummary, SummaryRow, details_text, progress, summarise
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE
@@ -34,6 +33,7 @@ from helios_desktop.qt.widgets.labels import (
     show_text,
     show_tip,
 )
+from helios_system.tasks import Tasks
 
 RunCheck = Callable[[ClusterCheck], Awaitable[None]]
 _INSET: Final = 16

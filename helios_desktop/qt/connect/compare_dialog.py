@@ -3,10 +3,10 @@
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
+from helios_system.tasks import Tasks
 
 
 class CompareDialog(ModalDialog):

@@ -19,7 +19,6 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.registry import file_source
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
@@ -28,6 +27,7 @@ from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.widgets.dialogs import show_dialog
+from helios_system.tasks import Tasks
 
 Command = Callable[[], Coroutine[Any, Any, None]]
 

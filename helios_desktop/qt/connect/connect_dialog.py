@@ -11,9 +11,7 @@ from PySide6.QtWidgets import QStackedLayout, QWidget
 from helios_desktop.core.config.choices import GATEWAY, LOGS, DialogChoice, ssh_choice
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
-from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
@@ -24,6 +22,8 @@ from helios_desktop.qt.widgets.boxes import hbox, scroll_area
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_note, show_tip
+from helios_protocol.topics import ALL_TOPICS
+from helios_system.tasks import Tasks
 
 _HEIGHT: Final = 580
 

@@ -16,7 +16,6 @@ from helios_desktop.core.model.formatting import (
     date_time_text,
     zone_label,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
@@ -26,6 +25,7 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from helios_desktop.qt.graphs.time_range import EVERYTHING, LENGTHS_S, RangeDialog, length_text
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
+from helios_protocol.timestamps import NS
 
 
 class GraphActions:

@@ -31,10 +31,7 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.member_colours import member_colours
-from helios_desktop.core.model.names import sorted_names
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
@@ -63,6 +60,9 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint, bounded
 from helios_desktop.qt.widgets.painting import draw_text, measure_text
 from helios_desktop.qt.wording.placeholders import graph_placeholder
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.graphs.stack import GraphStack

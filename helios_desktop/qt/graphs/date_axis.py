@@ -9,9 +9,9 @@ from PySide6.QtGui import QFontMetrics, QPainter
 
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.graphs.placed_graph import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
+from helios_protocol.timestamps import NS, EpochNs
 
 _ROOM_DIGITS: Final = 18
 """Ticks are at least this many digits apart, unless the axis then has room for fewer than `_WANTED_TICKS`."""

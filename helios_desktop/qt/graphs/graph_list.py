@@ -36,8 +36,6 @@ from helios_desktop.core.graphs.overview import COLUMNS, graph_overview
 from helios_desktop.core.graphs.periods import series_keys
 from helios_desktop.core.graphs.samples import median
 from helios_desktop.core.model.formatting import clock_style, count_text, row_time_text
-from helios_desktop.core.model.messages import MAX_METRICS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.style.measures import MARGIN, measures_for
@@ -49,6 +47,8 @@ from helios_desktop.qt.widgets.painting import (
     SEMIBOLD,
     draw_graph,
 )
+from helios_protocol.messages import MAX_METRICS
+from helios_protocol.topics import Topic
 
 TURNED_OFF: Final = "Turned off"
 _METRICS_OFF: Final = "Custom metrics are turned off"

@@ -14,8 +14,6 @@ from PySide6.QtGui import (
 from PySide6.QtWidgets import QToolTip
 
 from helios_desktop.core.graphs.graph import GraphRow
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.row import Row, event_row
 from helios_desktop.qt.graphs.canvas import FIXED_LANES, GraphCanvas
@@ -23,6 +21,8 @@ from helios_desktop.qt.graphs.lanes import event_at
 from helios_desktop.qt.graphs.time_range import range_after_key
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import Tasks
 
 _REACH_PX: Final = 4
 _MAX_TIP_ROWS: Final = 5

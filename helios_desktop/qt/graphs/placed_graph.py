@@ -13,11 +13,11 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import TimeStyle, latency_text
 from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.short_names import ShortNames
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.timeline.fault_bars import FaultBar
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.painting import measure_text
+from helios_protocol.timestamps import EpochNs
 
 AXIS_PX: Final = 20
 GAP_PX: Final = 12

@@ -9,11 +9,11 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.query import combined, period_in_memory, read_periods, start_of
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.qt.journal_file import read_journal
 from helios_desktop.qt.view import ViewContext
+from helios_protocol.timestamps import NS
+from helios_system.tasks import LatestTask, Tasks
 
 _MAX_ZOOM: Final = 8
 """If the user zooms in further, the smaller range is read, which frees the memory of the rest."""

@@ -9,12 +9,12 @@ from PySide6.QtGui import QMouseEvent
 from PySide6.QtWidgets import QGraphicsScene, QGraphicsWidget, QWidget
 
 from helios_desktop.core.graphs.time_axis import TimeScale
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.graphs.date_axis import DateAxis
 from helios_desktop.qt.graphs.placed_graph import AXIS_PX, TITLE_PX, GraphStyle, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.time_box import TimeBox
 from helios_desktop.qt.style.measures import scaled
+from helios_protocol.timestamps import NS, EpochNs
 
 
 class GraphStack(pg.GraphicsLayoutWidget):

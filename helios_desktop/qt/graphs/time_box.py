@@ -8,8 +8,8 @@ import pyqtgraph as pg
 from PySide6.QtCore import QPointF, Qt, Signal
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.style.theme import Theme
+from helios_protocol.timestamps import NS, EpochNs
 
 _WHEEL_STEP: Final = 120
 _MAX_STEPS: Final = 50

@@ -9,12 +9,12 @@ from PySide6.QtGui import QColor, QPainter
 
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import count_days, point_text
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.qt.graphs.placed_graph import (
     GAP_PX,
 )
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import draw_text, measure_text
+from helios_protocol.timestamps import EpochNs
 
 
 class TimeFlag(NamedTuple):

@@ -22,13 +22,13 @@ from helios_desktop.core.model.formatting import (
     zone_label,
     zone_of,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import MIN_RANGE_S, bounded
 from helios_desktop.qt.widgets.buttons import ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.labels import make_note, show_text
+from helios_protocol.timestamps import NS, EpochNs
 
 EVERYTHING: Final = 0
 LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, EVERYTHING)

@@ -7,11 +7,11 @@ from PySide6.QtWidgets import QComboBox, QLayout, QPushButton, QWidget
 from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import clock_style, time_text
-from helios_desktop.core.model.message_types import SUBSCRIPTIONS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind, show_text, show_tip
+from helios_protocol.message_types import SUBSCRIPTIONS
+from helios_protocol.topics import Topic
 
 
 class GraphMenu(QComboBox):

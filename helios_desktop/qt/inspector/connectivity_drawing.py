@@ -9,10 +9,10 @@ from PySide6.QtGui import QImage, QPainter, QPen
 
 from helios_desktop.core.cluster.health.connectivity import PeerLink
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.qt.style.icons import ICON_PX, ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme, ui_font
+from helios_protocol.names import sorted_names
 
 MAX_NODES: Final = 7
 """With more nodes, the lines would cross the names."""

@@ -25,7 +25,6 @@ from PySide6.QtWidgets import QFrame, QTextBrowser, QWidget
 
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
@@ -35,6 +34,7 @@ from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import make_note, show_dimmed
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_CHARACTERS: Final = 20_000
 """More of a message would take too long to lay out. Copying takes all of it."""

@@ -34,7 +34,6 @@ from helios_desktop.core.model.observation import Kind, Observation, as_quoted
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import read_related_events
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -51,6 +50,7 @@ from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.labels import show_text
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
+from helios_system.tasks import Tasks
 
 MAX_EVIDENCE: Final = 12
 """An event seldom follows from more than three messages."""

@@ -18,7 +18,6 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.recordings.state_at import EmptyError, state_at_time
-from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.timeline.description import EvidenceLine, IncidentDescription
 from helios_desktop.qt.inspector.connectivity_drawing import draw_connectivity
@@ -36,6 +35,7 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
+from helios_system.tasks import LatestTask, Tasks
 
 MAX_REASONS: Final = 16
 """The most severe reasons come first, so a large cluster loses only the least important ones."""

@@ -29,18 +29,14 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.message_summaries import stats_summary
-from helios_desktop.core.model.names import name_order
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS, format_timestamp
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, Outcome, step_name
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -51,12 +47,16 @@ from helios_desktop.qt.inspector.details_page import (
     steps,
     table,
 )
+from helios_desktop.qt.status.card_text import TURNED_OFF, uptime_value
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
-from helios_desktop.qt.wording.card_text import TURNED_OFF, uptime_value
 from helios_desktop.qt.wording.connection_text import phase_text
+from helios_protocol.names import name_order
+from helios_protocol.timestamps import NS, format_timestamp
+from helios_protocol.topics import Topic
+from helios_system.tasks import LatestTask, Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0

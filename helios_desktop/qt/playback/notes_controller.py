@@ -19,10 +19,8 @@ from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, ti
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
@@ -30,6 +28,8 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
+from helios_protocol.timestamps import EpochNs
+from helios_system.tasks import Tasks
 
 _TEXT_PX: Final = 96
 _NOT_RECORDED: Final = "Bookmarks need a recording, and nothing is recorded for this cluster."

@@ -12,7 +12,6 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.formatting import zone_of
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.host import AppInterface
@@ -30,6 +29,7 @@ from helios_desktop.qt.playback.saving_dialogs import (
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
 from helios_desktop.qt.widgets.writing_dialog import default_folder, default_path
+from helios_system.tasks import Tasks
 
 _FILTERS: Final = (
     f"Recordings and logs (*{RECORDING_SUFFIX} *.log *.log.* *.txt *.gz *.tgz *.xz *.tar *.zip)",

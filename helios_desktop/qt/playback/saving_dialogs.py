@@ -22,14 +22,14 @@ from helios_desktop.core.model.formatting import (
     zone_label,
 )
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import MINUTE_NS, EpochNs
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, radio_rows
+from helios_protocol.timestamps import MINUTE_NS, EpochNs
+from helios_system.tasks import Tasks
 
 BoundsNs = tuple[EpochNs | None, EpochNs | None]
 """The start (inclusive) and the end (exclusive) in ns; None for no limit."""

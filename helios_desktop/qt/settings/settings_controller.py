@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.labels import make_note
+from helios_system.tasks import Tasks
 
 if TYPE_CHECKING:
     from helios_desktop.qt.settings.settings_dialog import SettingsDialog

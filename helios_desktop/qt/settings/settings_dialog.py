@@ -15,7 +15,6 @@ from helios_desktop.core.config.setting_schema import Section, Setting, sections
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import with_unit
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.style.measures import scaled
@@ -25,6 +24,7 @@ from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
+from helios_system.tasks import Tasks
 
 _NARROW_PX: Final = 112
 """Start of the switches, and of numbers with their units, from the right edge."""

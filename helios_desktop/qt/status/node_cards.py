@@ -9,6 +9,7 @@ from PySide6.QtWidgets import QGridLayout, QLayout, QPushButton, QSizePolicy, QW
 
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.report import Role
+from helios_desktop.qt.status.card_text import TURNED_OFF, Card, CardValue, cards_of
 from helios_desktop.qt.style.measures import MARGIN, scaled
 from helios_desktop.qt.style.style_sheet import BODY, GAP, PAD, SMALL
 from helios_desktop.qt.style.theme import ui_font
@@ -26,7 +27,6 @@ from helios_desktop.qt.widgets.labels import (
     show_tip,
 )
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
-from helios_desktop.qt.wording.card_text import TURNED_OFF, Card, CardValue, cards_of
 
 LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
 """If room is short, values leave all cards in this order. A click on a card shows them all."""

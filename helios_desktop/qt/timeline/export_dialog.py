@@ -26,7 +26,6 @@ from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.system.atomic_file import ExportError
-from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.system.threads import Progress, in_thread
 from helios_desktop.core.timeline.filter_text import filter_text
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind
@@ -42,6 +41,7 @@ from helios_desktop.qt.widgets.writing_dialog import (
     default_path,
     radio_rows,
 )
+from helios_system.tasks import LatestTask, Tasks
 
 MAX_COPIED: Final = 2_000
 _PREVIEW_ROWS: Final = 6

@@ -15,9 +15,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.system.tasks import LatestTask, Tasks
 from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
@@ -34,6 +32,8 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import LatestTask, Tasks
 
 _SETTLED_MS: Final = 200
 """The rows of a selected range are loaded as soon as the wheel has stopped for this long."""

@@ -10,7 +10,6 @@ from PySide6.QtCore import QEvent, QItemSelectionModel, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
-from helios_desktop.core.model.timestamps import EpochNs
 from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.grouping import unbundled
 from helios_desktop.core.timeline.row import Row
@@ -20,6 +19,7 @@ from helios_desktop.qt.timeline.model import Line, TimelineModel
 from helios_desktop.qt.timeline.row_delegate import RowDelegate
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
+from helios_protocol.timestamps import EpochNs
 
 _MAX_PAINTS: Final = 32
 """Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""

@@ -24,13 +24,13 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import Progress, run_with_progress
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row
 from helios_desktop.qt.widgets.labels import make_note, show_kind
+from helios_system.tasks import Tasks
 
 _PROGRESS_STEPS: Final = 1_000
 _NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")

@@ -8,7 +8,6 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.system.portable import IS_MACOS
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.commands.actions import (
     Action,
@@ -22,6 +21,7 @@ from helios_desktop.qt.commands.actions import (
 from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, live_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
+from helios_system.portable import IS_MACOS
 
 _IN_FRONT: Final = {
     OnStartPage: "this page",

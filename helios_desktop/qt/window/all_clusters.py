@@ -24,6 +24,8 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource, environmen
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import WORST_FIRST, state_of
 from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.status.card_text import Card, cards_of
+from helios_desktop.qt.status.header import headline_of
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
@@ -48,8 +50,6 @@ from helios_desktop.qt.widgets.painting import (
     is_production,
     round_axis_top,
 )
-from helios_desktop.qt.window.header import headline_of
-from helios_desktop.qt.wording.card_text import Card, cards_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 

@@ -17,7 +17,6 @@ from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -39,6 +38,7 @@ from helios_desktop.qt.wording.connection_text import (
     phase_text,
     set_aside_text,
 )
+from helios_protocol.names import sorted_names
 
 _MAX_REMARKS_LENGTH: Final = 400
 _CONFIRMATION_MS: Final = 20_000

@@ -11,7 +11,6 @@ from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
 from helios_desktop.core.model.formatting import age_text, latency_text
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.style_sheet import GAP
@@ -20,6 +19,7 @@ from helios_desktop.qt.widgets.boxes import scroll_area, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
+from helios_system.tasks import Tasks
 
 STOP_LEADER: Final = "Stop the leader"
 SLOW_MS: Final = 200

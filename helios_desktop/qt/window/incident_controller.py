@@ -4,12 +4,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.model.formatting import clock_style
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.navigator import latest_version
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.side_panel import SidePanel
+from helios_protocol.timestamps import NS
 
 
 class IncidentController:

@@ -9,9 +9,9 @@ from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.graphs.placed_graph import FIRST_GRAPH_PX, GAP_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX, TITLE_PX
+from helios_desktop.qt.status.header import label_of
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
-from helios_desktop.qt.window.header import label_of
 
 SIZE: Final = (1280, 800)
 MINIMUM: Final = (640, 480)

@@ -22,7 +22,6 @@ from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import LinkError, address_in
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt import shown
 from helios_desktop.qt.alerts.alerting import ClusterAlert
@@ -51,6 +50,7 @@ from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_controller import StartController
+from helios_system.tasks import Tasks
 
 ORGANISATION: Final = "helios-desktop"
 

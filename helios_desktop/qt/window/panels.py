@@ -12,8 +12,6 @@ from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine
 from helios_desktop.core.graphs.samples import Point, time_ns
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
@@ -24,6 +22,7 @@ from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
+from helios_desktop.qt.status.header import Header
 from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -32,13 +31,14 @@ from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
-from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.incident_controller import IncidentController
 from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_desktop.qt.wording.connection_text import connection_summary
+from helios_protocol.topics import Topic
+from helios_system.tasks import Tasks
 
 _MIN_PANE_PX: Final = 90
 _SPLIT: Final = "splitter"

@@ -9,11 +9,11 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text
 from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, Incident
 from helios_desktop.core.model.sentences import as_sentence, capitalized, names_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.hindsight import doubts
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.timeline.loader import Page
 from helios_desktop.qt.widgets.heading import Headline
+from helios_protocol.timestamps import NS
 
 _SPIKE: Final = 10
 """A peak of this many times the usual value is worth a headline."""

@@ -14,7 +14,6 @@ from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.sources.registry import member_source
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.commands.actions import Action, MenuSection
@@ -25,6 +24,7 @@ from helios_desktop.qt.settings.settings_controller import SettingsController
 from helios_desktop.qt.shown import File
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.start_page import StartPage
+from helios_system.tasks import Tasks
 
 
 class StartController:

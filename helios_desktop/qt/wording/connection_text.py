@@ -15,12 +15,12 @@ from helios_desktop.core.journal.files import recovery_advice
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError, short_name
 from helios_desktop.core.sources.net.failures import Failure, explain
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 
 def observer_title(observer: ObserverState) -> str:

@@ -4,8 +4,6 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.graphs.definitions import GraphDefinition
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import (
     active_observers,
     awaits_first_status,
@@ -14,6 +12,8 @@ from helios_desktop.qt.wording.connection_text import (
     is_connecting,
     observer_title,
 )
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 
 def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: EpochNs) -> str:

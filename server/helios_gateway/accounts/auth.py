@@ -19,10 +19,10 @@ from typing import Annotated, Final
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.config.setting_info import PositiveInt, setting_info
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, LoginFailure
 from helios_gateway.metrics.counters import Metrics
+from helios_protocol.endpoints import LoginAnswer
+from helios_system.setting_info import PositiveInt, setting_info
 
 MAX_CLOCK_SKEW_S: Final = 5.0
 """How far the clock can be set back after a token was issued. Its expiry is not extended."""

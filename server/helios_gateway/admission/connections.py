@@ -15,8 +15,6 @@ from typing import Final, cast
 
 from aiohttp import web
 
-from helios_desktop.core.system.portable import IS_WINDOWS
-from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.admission.addresses import MAX_PORT, rate_key
 from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, HttpConnection
@@ -25,6 +23,8 @@ from helios_gateway.admission.login_throttle import LoginThrottle
 from helios_gateway.admission.rates import Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
+from helios_system.portable import IS_WINDOWS
+from helios_system.tasks import Tasks, keep_running
 
 _LINGER_S: Final = 1.0
 _MAX_LINGERING: Final = 64

@@ -8,7 +8,6 @@ from typing import Final
 
 from aiohttp import web
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.account_database import MAX_ADDRESSES
 from helios_gateway.accounts.accounts import MAX_USERNAME_LENGTH, Accounts, LoginFailure
 from helios_gateway.admission import http_protocol
@@ -16,6 +15,7 @@ from helios_gateway.admission.addresses import rate_key
 from helios_gateway.admission.limits import Limits
 from helios_gateway.admission.rates import BackoffPolicy, FailureBackoff, Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
+from helios_protocol.endpoints import LoginAnswer
 
 _MAX_CONCURRENT_LOGINS: Final = 2
 """The number of hashing threads, so that each queued attempt is checked against the results of earlier ones."""

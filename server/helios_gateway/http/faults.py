@@ -6,12 +6,12 @@ from typing import Any, Final
 import msgspec
 from aiohttp import web
 
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy
 from helios_gateway.http.rest import FAULTS_PATH, read_body
 from helios_gateway.simulation.engine.faults import Fault, FaultError
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.json_codec import DECODE_ERRORS
 
 _decode_fault = msgspec.json.Decoder(Fault).decode
 _MAX_ERROR_LENGTH: Final = 200

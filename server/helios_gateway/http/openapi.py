@@ -12,7 +12,9 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.model.endpoints import (
+from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
+from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
+from helios_protocol.endpoints import (
     LOGIN_PATHS,
     RECORDING_PATH,
     REFRESH_PATH,
@@ -22,7 +24,7 @@ from helios_desktop.core.model.endpoints import (
     RefreshRequest,
     RestCall,
 )
-from helios_desktop.core.model.messages import (
+from helios_protocol.messages import (
     HealthSummary,
     MetricsTable,
     PeerLatency,
@@ -35,8 +37,6 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
     UptimeStatistics,
 )
-from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
-from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
 
 Schema = dict[str, Any]
 _REFERENCE: Final = "#/components/schemas/{name}"

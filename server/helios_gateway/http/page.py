@@ -15,7 +15,7 @@ PAGE_FILES: Final = {
     "/": ("page/index.html", "text/html"),
     "/page/page.css": ("page/page.css", "text/css"),
     "/page/page.js": ("page/page.js", "text/javascript"),
-    "/page/icon.svg": ("icons/helios.svg", "image/svg+xml"),
+    "/page/icon.svg": ("page/icon.svg", "image/svg+xml"),
 }
 _HEADERS: Final = {
     # Nothing from other servers, and no code or style within the page.
@@ -41,7 +41,7 @@ def add_page_routes(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapp
         http_protocol.require_method(request, "GET")
         return http_protocol.json({"clusters": clusters})
 
-    resources = files("helios_resources")
+    resources = files("helios_gateway")
     for path, (name, content_type) in PAGE_FILES.items():
         router.add_get(path, _file_handler(resources.joinpath(name).read_bytes(), content_type))
     router.add_route("*", CLUSTERS_PATH, list_clusters)

@@ -13,7 +13,13 @@ from typing import Final, TypeVar
 import msgspec
 from aiohttp import hdrs, web
 
-from helios_desktop.core.model.endpoints import (
+from helios_gateway.accounts.accounts import LoginFailure
+from helios_gateway.admission import http_protocol
+from helios_gateway.admission.access import AccessPolicy
+from helios_gateway.admission.connections import ClientLimits
+from helios_gateway.backend import ClusterBackend
+from helios_gateway.http.recording_queue import QueueFullError, RecordingQueue
+from helios_protocol.endpoints import (
     LOGIN_PATHS,
     MAX_RECORDING_NS,
     RECORDING_PATH,
@@ -23,14 +29,8 @@ from helios_desktop.core.model.endpoints import (
     RefreshRequest,
     RestCall,
 )
-from helios_desktop.core.model.json_codec import decode_as
-from helios_desktop.core.model.messages import Malformed
-from helios_gateway.accounts.accounts import LoginFailure
-from helios_gateway.admission import http_protocol
-from helios_gateway.admission.access import AccessPolicy
-from helios_gateway.admission.connections import ClientLimits
-from helios_gateway.backend import ClusterBackend
-from helios_gateway.http.recording_queue import QueueFullError, RecordingQueue
+from helios_protocol.json_codec import decode_as
+from helios_protocol.messages import Malformed
 
 LOGOUT_PATHS: Final = ("/api/v1/auth/logout", "/api/auth/logout")
 REVOKE_PATH: Final = "/api/admin/revoke"

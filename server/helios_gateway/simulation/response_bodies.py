@@ -9,8 +9,18 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import (
+from helios_gateway.simulation.engine.history import rpc_record
+from helios_gateway.simulation.engine.reports import (
+    MetricView,
+    NodeView,
+    PeerRecord,
+    PeerView,
+    RpcRecord,
+    SnapshotRecord,
+    UptimeRecord,
+)
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import (
     Latency,
     Metric,
     MetricsTable,
@@ -28,22 +38,12 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
     UptimeStatistics,
 )
-from helios_desktop.core.model.timestamps import (
+from helios_protocol.timestamps import (
     NS,
     ZERO_TIME_S,
     EpochNs,
     format_duration,
     format_timestamp,
-)
-from helios_gateway.simulation.engine.history import rpc_record
-from helios_gateway.simulation.engine.reports import (
-    MetricView,
-    NodeView,
-    PeerRecord,
-    PeerView,
-    RpcRecord,
-    SnapshotRecord,
-    UptimeRecord,
 )
 
 HEALTHY_FOR_S: Final = 30.0

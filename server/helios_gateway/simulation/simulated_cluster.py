@@ -6,17 +6,6 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable
 from typing import Any, Final, assert_never
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import (
-    Latency,
-    PeerChange,
-    ServerError,
-    Snapshot,
-    StateChange,
-    Status,
-    Uptime,
-)
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_gateway.backend import (
     NO_STATUS,
     Extras,
@@ -40,6 +29,17 @@ from helios_gateway.simulation.engine.reports import (
     Stopped,
 )
 from helios_gateway.simulation.engine.simulation import Simulation
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import (
+    Latency,
+    PeerChange,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Status,
+    Uptime,
+)
+from helios_protocol.timestamps import NS, EpochNs
 
 TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5

@@ -8,8 +8,8 @@ from typing import Final
 
 from aiohttp import WSMsgType, web
 
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_gateway.backend import Audience
+from helios_protocol.topics import ALL_TOPICS, Topic
 
 _MAX_REASON_BYTES: Final = 123
 """A control frame has at most 125 bytes, of which two are the code (RFC 6455 §5.5)."""

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.cli.commands.fetch import FetchOptions, find_range
 from helios_desktop.cli.time_options import TimeRange
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.command_line import parse
 
 

@@ -16,7 +16,7 @@ from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
 from tests.support.journals import write_journal
 from tests.support.scripted_monitor import monitor_of

@@ -16,13 +16,13 @@ from helios_desktop.cli.live_cluster import EventCounters
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.message_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.failures import explain
+from helios_protocol.message_types import PERIODIC_TYPES
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.support.scripted_monitor import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 
 WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").summary[:-1]

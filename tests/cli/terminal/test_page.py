@@ -7,7 +7,7 @@ import pytest
 from helios_desktop.cli.terminal.cells import as_ascii
 from helios_desktop.cli.terminal.page import Choices, Mode
 from helios_desktop.cli.terminal.view_state import ViewReader
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.etcd.polled import PolledCluster
 from tests.support.journals import scenario
 from tests.support.terminal import DOMAIN, PlayedMonitor, captured, screen

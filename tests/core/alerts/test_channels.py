@@ -23,8 +23,8 @@ from helios_desktop.core.alerts.channels import (
 )
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.sources.check_results import Outcome
+from helios_protocol.timestamps import NS, parse_timestamp
 from tests.core.alerts.receivers import KEY, Chat, python
 from tests.core.alerts.receivers import chat as chat  # noqa: PLC0414 - a fixture
 from tests.core.alerts.receivers import environment as environment  # noqa: PLC0414 - a fixture

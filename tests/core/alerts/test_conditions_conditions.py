@@ -5,8 +5,8 @@ from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.topics import Topic
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, three_live
 
 

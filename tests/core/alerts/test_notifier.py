@@ -20,7 +20,7 @@ from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.atomic_file import AtomicFile
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 from tests.core.alerts.monitored_cluster import DAY, NIGHT, ClusterWithMonitor
 from tests.core.alerts.receivers import KEY, Chat, chat, environment, python
 from tests.support.fold_driver import NS

@@ -21,9 +21,9 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_protocol.timestamps import NS
 from tests.core.alerts.monitored_cluster import ClusterWithMonitor
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 

@@ -18,8 +18,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.topics import Topic
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.fold_driver import NS
 

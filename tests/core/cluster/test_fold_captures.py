@@ -14,8 +14,8 @@ from helios_desktop.core.cluster.history.series import ALL_RPCS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, TermChange, summary
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.report import Role
+from helios_protocol.messages import PeerChange, Snapshot, StateChange
 from tests.support.fold_driver import NS, START_S, FoldDriver, captured, keep, played
 
 SILENT = frozenset({"status", "status_update", "pong", "subscription", "connection", "latency", "uptime"})

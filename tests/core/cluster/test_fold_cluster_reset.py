@@ -1,8 +1,8 @@
 """A cluster that is set up again behind the same address inherits nothing from the old one."""
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_protocol.endpoints import RestCall
 from tests.support.fold_driver import STOPPED, THREE, FoldDriver, latency, peer, real_data, three_live, types
 
 

@@ -6,8 +6,9 @@ import pytest
 
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
 from helios_desktop.core.cluster.history.series_store import MAX_SERIES
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import (
     MAX_LABELS,
     MAX_MEMBERS,
     MAX_METRICS,
@@ -18,7 +19,6 @@ from helios_desktop.core.model.messages import (
     ServerError,
     Status,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_body
 from tests.support.fold_driver import THREE, FoldDriver, real_data, types
 
 TOO_MANY = [f"peer{number}" for number in range(3_000)]

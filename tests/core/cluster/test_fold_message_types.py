@@ -7,11 +7,11 @@ from msgspec import Struct
 from helios_desktop.core.cluster import state
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.model import report
-from helios_desktop.core.model.message_types import MESSAGE_TYPES, types_of
-from helios_desktop.core.model.messages import Body, Malformed, Unknown
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import REST_BODIES
 from helios_desktop.core.sources.registry import SOURCES
+from helios_protocol.message_types import MESSAGE_TYPES, types_of
+from helios_protocol.messages import Body, Malformed, Unknown
+from helios_protocol.topics import Topic
 
 
 def test_each_message_body_can_be_decoded() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Diagnosis, Phase, connection_observation
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.fold_driver import THREE, FoldDriver, three_live
 
 

@@ -15,9 +15,9 @@ from helios_desktop.core.cluster.foreign_checkpoint import restore_checked
 from helios_desktop.core.cluster.state import RateSample, Traffic
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.state_at import position_at, state_at
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.core.cluster.checkpoints import relayed
 from tests.core.cluster.mutations import SOURCES, mutated, real
 from tests.support import reports as reported

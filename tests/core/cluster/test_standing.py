@@ -22,7 +22,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.examples import IS_FUZZING
 from tests.support.files import FIXTURES
 from tests.support.fold_driver import THREE, FoldDriver, latency, peer

@@ -1,8 +1,8 @@
 """The events that are inferred from changes of the reports and of the view."""
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import NodeRestarted
-from helios_desktop.core.model.messages import StateChange
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import StateChange
 from tests.core.cluster.reporting import viewed
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, three_live, types
 

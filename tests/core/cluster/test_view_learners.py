@@ -3,9 +3,9 @@
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.message_summaries import message_summary
-from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
+from helios_protocol.messages import StateChange
 from tests.core.cluster.reporting import viewed
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, types
 

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.report import Role
+from helios_protocol.endpoints import RestCall
 from tests.core.cluster.reporting import viewed
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, latency, peer, three_live, types
 

@@ -17,7 +17,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_protocol.timestamps import NS, parse_timestamp
 from tests.support.files import FIXTURES
 from tests.tools.lab.replay import SUFFIX, replay
 from tests.tools.sequences.recording import RECORDINGS, read_recording

@@ -12,10 +12,10 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.address import jump_hosts_text
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
+from helios_protocol.topics import Topic
 
 PROD = SavedCluster(
     id="prod",

@@ -18,7 +18,7 @@ from helios_desktop.core.config.saved_clusters import (
     table_of,
 )
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.systems import assert_mode, posix_files
 
 BY_HAND = """\

@@ -10,12 +10,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec import Meta, Struct, inspect
 
-from helios_desktop.core.config.setting_info import setting_info
 from helios_desktop.core.config.setting_reader import example_text, read_settings
 from helios_desktop.core.config.setting_schema import Setting, sections_of
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import INTRODUCTION, SettingsError, SettingsFile, with_setting
 from helios_desktop.core.config.toml_file import EditError
+from helios_system.setting_info import setting_info
 from tests.support.examples import examples
 
 BY_HAND = """\

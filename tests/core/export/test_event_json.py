@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.topics import Topic
 from tests.support.captured_frames import captured_frames
 from tests.support.guide_server import EXAMPLES, TIMESTAMP
 from tests.support.journals import events_from

@@ -16,10 +16,10 @@ from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.formats import log_line
 from helios_desktop.core.export.markdown import markdown_line
 from helios_desktop.core.model.event import Event, Gap, TermChange
-from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.timeline.row import event_row
+from helios_protocol.messages import ServerError
+from helios_protocol.topics import Topic
 from tests.support.journals import events_from
 
 

@@ -15,10 +15,10 @@ from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_protocol.timestamps import format_timestamp
 from tests.core.timeline.streams import STREAMS, played
 from tests.support.examples import examples
 from tests.support.timelines import journal_of, rows_of

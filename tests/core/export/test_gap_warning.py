@@ -8,7 +8,7 @@ from helios_desktop.core.export.markdown import markdown_header
 from helios_desktop.core.export.meta import ExportMeta, gap_warning
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Gap
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,6 @@ from helios_desktop.core.cluster.state import ClusterState, MessageCounters, Obs
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource
 from helios_desktop.core.export.meta import merged_quality, quality_lines, read_meta, states_of
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Cause, Phase
@@ -14,6 +13,7 @@ from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.timeline.row import Query
 from helios_desktop.core.timeline.timeline import LiveUpdate
+from helios_protocol.endpoints import RestCall
 from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live
 from tests.support.polled_cluster import PolledCluster
 from tests.support.reports import record

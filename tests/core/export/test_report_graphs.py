@@ -32,7 +32,7 @@ from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault
 from tests.support.fold_driver import three_live
 from tests.support.guide_messages import GATEWAY, Guide

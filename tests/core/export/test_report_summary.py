@@ -11,7 +11,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Certainty, Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of
 
 START_S = 1_800_000_000

@@ -11,7 +11,7 @@ import pytest
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.sentences import names_text
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.examples import IS_FUZZING
 from tests.support.fold_driver import THREE, latency, peer, three_live
 from tests.support.reports import record

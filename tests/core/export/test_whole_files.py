@@ -17,10 +17,10 @@ from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import HELIOS_SOURCE, Cause, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.version import program_version
 from helios_desktop.core.timeline.filter_text import parse_filter
 from helios_desktop.core.timeline.row import Query, RowKind
+from helios_protocol.timestamps import NS
 from tests.support.files import FIXTURES
 from tests.support.fold_driver import THREE, FoldDriver, three_live
 from tests.support.reports import real_recording, record, report

@@ -6,8 +6,8 @@ from helios_desktop.core.graphs.lanes import crowded_elections, leader_lane
 from helios_desktop.core.graphs.query import read_periods
 from helios_desktop.core.graphs.samples import merged_spans
 from helios_desktop.core.journal.reader import LAST, JournalReader
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_protocol.timestamps import NS
 from tests.support.helios_days import record_days
 
 

@@ -8,9 +8,9 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.support.guide_messages import GATEWAY, Guide
 
 

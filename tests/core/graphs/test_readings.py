@@ -20,8 +20,8 @@ from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import plain_numbers, rate_text
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.support.fold_driver import three_live
 
 GRAPHS = {graph.key: graph for graph in standard_graphs()}

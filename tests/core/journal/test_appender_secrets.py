@@ -11,14 +11,14 @@ import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.log_file import logging_to
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_desktop.demo.embedded_gateway import embedded_gateway
+from helios_protocol.endpoints import LoginAnswer
 from tests.core.journal.life import CREATED_NS
 from tests.support.monitors import MonitorLog, recording_to
 from tests.tools.go_gateway.gateway import RealGateway

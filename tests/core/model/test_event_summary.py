@@ -17,8 +17,8 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.model.observation import Cause, Phase, tick
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.codec import decode
+from helios_protocol.topics import Topic
 from tests.support.fold_driver import NS
 
 

@@ -34,7 +34,7 @@ from helios_desktop.core.model.formatting import (
     split_unit,
     time_text,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 AT_NS = 1_705_314_600_123_456_789
 MS = 1_000_000

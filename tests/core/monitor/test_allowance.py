@@ -20,7 +20,6 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.model.timestamps import MINUTE_NS, NS
 from helios_desktop.core.monitor.allowance import (
     MAX_FOUND_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
@@ -35,9 +34,10 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import SessionOptions
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live import MEMBERS
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
+from helios_protocol.timestamps import MINUTE_NS, NS
+from helios_system.tasks import in_background
 from tests.tools.benchmarks.store_server import guide_message
 from tests.tools.benchmarks.window import RATE_HZ
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run

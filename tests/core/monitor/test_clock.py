@@ -24,10 +24,10 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.state_at import position_at
+from helios_protocol.timestamps import NS
 from tests.core.monitor.constants import CONFIG, START_NS
 
 HOURS_NS = 8 * 3_600 * NS

@@ -21,7 +21,7 @@ from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Ou
 from helios_desktop.core.sources.helios import CHECK_PLAN, client
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support import guide_server
 from tests.support.trust import trusting

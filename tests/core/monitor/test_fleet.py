@@ -9,14 +9,14 @@ from dataclasses import replace
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_gateway.demo.fault_client import DemoClient
+from helios_desktop.demo.fault_client import DemoClient
+from helios_protocol.endpoints import LoginAnswer
 from tests.support.waiting import until
 
 

@@ -35,16 +35,16 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.histories import apply_retention, choose_history, list_histories, parse_key
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run, journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.timeline.timeline import read_timeline
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS, format_timestamp
+from helios_system.tasks import in_background
 from tests.support.command_line import run
 from tests.support.fold_driver import FoldDriver
 from tests.support.guide_server import EXAMPLES, guide_server, message_text

@@ -11,7 +11,7 @@ from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 from tests.support.etcd.polled import PolledCluster
 from tests.support.systems import posix_files
 from tests.support.waiting import until
@@ -113,7 +113,7 @@ def test_hostile_file_has_no_members(tmp_path: Path, content: str) -> None:
 def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert names(with_file(tmp_path, json.dumps({"b:1": IDS}))) == ["etcds://b:1"]
     (tmp_path / "members").chmod(0o777)
-    monkeypatch.setattr("helios_desktop.core.system.root.is_root", lambda: True)
+    monkeypatch.setattr("helios_system.root.is_root", lambda: True)
     assert names(KnownMembers(CONFIG, tmp_path)) == []
 
 

@@ -87,7 +87,7 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
         await asyncio.Event().wait()
 
     monkeypatch.setattr(FakeSession, "run", run)
-    monkeypatch.setattr("helios_desktop.core.system.tasks.FIRST_PAUSE_S", 0.001)
+    monkeypatch.setattr("helios_system.tasks.FIRST_PAUSE_S", 0.001)
     monitor, running = await watching(replace(CONFIG, addresses=(*CONFIG.addresses, parse_address("127.0.0.1:8081"))))
     async with asyncio.timeout(60):
         assert len({await started.get() for _ in range(3)}) == 3

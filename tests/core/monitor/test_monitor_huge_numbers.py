@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.journal.events import event_columns
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind, Observation, tick
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.captured_frames import captured_frames
 
 GUIDE = (

@@ -17,8 +17,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
+from helios_system.tasks import in_background
 from tests.support.etcd.cluster import free_port
 from tests.support.etcd.fake_member import FakeMember
 from tests.support.waiting import until

@@ -6,7 +6,7 @@ from contextlib import suppress
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_desktop.demo.embedded_gateway import embedded_gateway
 from tests.support.monitors import demo_client, demo_config, monitoring
 from tests.support.waiting import until
 

@@ -24,10 +24,10 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net import retry
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.timeline.context import Context
 from helios_desktop.core.timeline.row import DEFAULT_KINDS
 from helios_desktop.etcd.live.rpc.calls import Call
+from helios_system.tasks import in_background
 from tests.core.sources.helios.small_gateway import SmallGateway, served
 from tests.support.etcd.fake_member import TOKEN, FakeMember, status_of
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer

@@ -3,8 +3,11 @@
 import pytest
 
 from helios_desktop.core.cluster.ingest.connection_stats import missing_status_cause
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.monitor.polling import messages_to_poll
+from helios_desktop.core.sources.net.failures import explain
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import (
     Body,
     CustomMetrics,
     Latency,
@@ -13,10 +16,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from helios_desktop.core.sources.net.failures import explain
+from helios_protocol.subscription import subscribe_frame
 from tests.support.fold_driver import FoldDriver, real_data
 
 GATEWAY = "gw:8443"

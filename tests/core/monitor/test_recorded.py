@@ -19,7 +19,7 @@ from helios_desktop.core.monitor.recorded import KEPT_DEMOS, journal_of, remove_
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
-from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from helios_desktop.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 from tests.support.monitors import demo_config
 from tests.support.waiting import until
 

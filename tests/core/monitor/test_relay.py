@@ -13,9 +13,9 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Observation, tick
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
+from helios_protocol.timestamps import NS
 from tests.core.monitor.constants import CONFIG, START_NS
 
 

@@ -22,10 +22,10 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.timestamps import NS
 from tests.support.journal_checks import damage_page_of
 from tests.tools.benchmarks.store_server import guide_message
 

@@ -9,7 +9,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import (
     BeforeEnd,
     InstantError,
@@ -18,6 +17,7 @@ from helios_desktop.core.recordings.time_arguments import (
     parse_span,
     resolve,
 )
+from helios_protocol.timestamps import NS
 from tests.support.systems import sets_time_zone
 
 

@@ -10,11 +10,11 @@ import pytest
 from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.pace import MAX_LEVEL, Pace, Throttle
-from helios_desktop.core.system.tasks import in_background
+from helios_protocol.timestamps import NS
+from helios_system.tasks import in_background
 from tests.support.etcd.fake_member import FakeMember
 from tests.support.etcd.polled import PolledCluster
 from tests.support.waiting import until

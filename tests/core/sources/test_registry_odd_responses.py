@@ -17,10 +17,8 @@ from helios_desktop.core.cluster.history.series_store import new_samples, restor
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary
-from helios_desktop.core.model.messages import LAST_TIME_S
 from helios_desktop.core.model.observation import Cause, Kind, Observation, tick
 from helios_desktop.core.model.report import Certificate
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address
@@ -35,7 +33,9 @@ from helios_desktop.etcd.live.routes.direct import DirectRoute
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.scraper import MetricsResponse, Scraper
-from helios_gateway.overview import Overview
+from helios_desktop.service.overview import Overview
+from helios_protocol.messages import LAST_TIME_S
+from helios_protocol.timestamps import NS, format_timestamp
 from tests.core.cluster.captures import CAPTURES, seen
 from tests.core.journal.life import without_completed
 from tests.support.etcd.captures import START_NS

@@ -11,7 +11,7 @@ import pytest
 
 from helios_desktop.cli import main as desktop
 from helios_desktop.core.system.command_line import completion_variable
-from helios_gateway import cli as gateway
+from helios_desktop.service import cli as gateway
 
 MAINS = {"helios-desktop": desktop.main, "helios-gateway": gateway.main}
 
@@ -57,7 +57,7 @@ def test_closed_pipe_is_no_error(line: str) -> None:
     reading, writing = os.pipe()
     os.close(reading)
     with os.fdopen(writing, "wb") as pipe:
-        command = [sys.executable, "-m", "helios_gateway", *line.split()]
+        command = [sys.executable, "-m", "helios_desktop.service", *line.split()]
         done = subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE)
     assert (done.returncode, done.stderr) == (0, b"")
 

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of
 
 

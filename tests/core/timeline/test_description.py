@@ -14,8 +14,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
+from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.wording import check_wording
 from tests.support.incidents import incident_of
 from tests.tiers import slow_except

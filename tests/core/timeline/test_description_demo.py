@@ -8,7 +8,6 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.description import describe_incident
 from helios_gateway.simulation.engine.faults import (
     ClusterFault,
@@ -22,6 +21,7 @@ from helios_gateway.simulation.engine.faults import (
     Stop,
     Thaw,
 )
+from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.demo import Demo
 from tests.core.cluster.incidents.wording import check_wording
 

@@ -5,9 +5,9 @@ import math
 import pytest
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault, outage, period
 
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
-from helios_desktop.core.model.message_types import PERIODIC_TYPES, types_of
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
+from helios_protocol.message_types import PERIODIC_TYPES, types_of
+from helios_protocol.topics import Topic
 
 TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
 NAMES = st.frozensets(TEXT, min_size=1, max_size=3)

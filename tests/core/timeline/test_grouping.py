@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
 from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind
+from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import outage, period
 from tests.support.fold_driver import FoldDriver, three_live
 from tests.support.timelines import followed, recorded, rows_of

@@ -12,13 +12,13 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.hindsight import hindsight
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
-from helios_desktop.qt.wording.card_text import cards_of
-from helios_gateway.demo.past import SimulatedPast
+from helios_desktop.demo.past import SimulatedPast
+from helios_desktop.qt.status.card_text import cards_of
 from helios_gateway.simulation.engine.simulation import Simulation
+from helios_protocol.timestamps import NS
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.truth.sequence import SequenceRun, random_setup
 

@@ -24,10 +24,10 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Certainty, Ending, Fault, Incident, Outage, Span, Votes
 from helios_desktop.core.model.observation import Cause, Phase, tick
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.context import Context
 from helios_desktop.core.timeline.faults import end_sentence, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.timestamps import NS
 
 OUTAGE = Outage((100 * NS, 100 * NS), 120 * NS, 120 * NS)
 ONGOING, UNPROVED = replace(OUTAGE, ended_ns=None), replace(OUTAGE, certainty=Certainty.LOCAL)

@@ -15,7 +15,6 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.change_text import types_worded_with
 from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.timeline.context import CONTEXT_TYPES
 from helios_desktop.core.timeline.grouping import day_heading, group_repeats
@@ -23,6 +22,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, eve
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
 from helios_desktop.etcd.logs.observations import observations_of
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
+from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.demo import Demo
 from tests.core.journal.life import record
 from tests.support.etcd.real_logs import whole_history

@@ -16,9 +16,9 @@ from hypothesis import strategies as st
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
+from helios_protocol.timestamps import NS
 from tests.core.timeline.streams import STREAMS, message, played
 from tests.support.examples import examples
 from tests.support.guide_messages import GATEWAY, Guide

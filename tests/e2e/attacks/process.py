@@ -97,7 +97,7 @@ class GatewayProcess:
 @contextmanager
 def running(errors: Path, **environment: str) -> Iterator[GatewayProcess]:
     """Start a calm gateway of three nodes on a free port, and end it. `environment` configures it further."""
-    command = [sys.executable, "-m", "helios_gateway", "--port", "0", "--nodes", "3", "--seed", "1"]
+    command = [sys.executable, "-m", "helios_desktop.service", "--port", "0", "--nodes", "3", "--seed", "1"]
     environment = {**os.environ, **_QUICK, **environment}
     with errors.open("w") as result:
         process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=result, text=True, env=environment)

@@ -22,10 +22,10 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.service.recorder.observed_cluster import ObservedCluster
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.recorder.observed_cluster import ObservedCluster
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
 from tests.support.etcd.cluster import Cluster
 from tests.support.programs import needs, skip_unless_ci

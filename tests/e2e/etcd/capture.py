@@ -14,13 +14,13 @@ from typing import Final
 import aiohttp
 
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.session import EtcdSession
 from helios_desktop.plugins import register_plugins
+from helios_protocol.timestamps import NS
 from tests.e2e.etcd.network import DROPPED
 from tests.support.etcd.cluster import Cluster, EtcdError, EtcdMember
 

@@ -8,7 +8,7 @@ from itertools import groupby
 from operator import itemgetter
 from typing import Any, Final
 
-from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_protocol.timestamps import NS, parse_timestamp
 
 _TERM: Final = re.compile(r"(\w+) became (?:follower|candidate|(leader)) at term (\d+)")
 _FOLLOWS: Final = re.compile(r"raft\.node: \w+ (?:elected leader|changed leader from \w+ to) (\w+)")

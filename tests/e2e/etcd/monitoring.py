@@ -11,7 +11,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 from tests.support.etcd.cluster import Cluster
 from tests.support.monitors import live_monitor
 

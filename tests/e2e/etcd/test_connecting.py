@@ -25,9 +25,9 @@ from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.source import SessionOptions
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.addresses import etcd_endpoints
 from helios_desktop.etcd.live import MEMBERS as SOURCE
+from helios_system.tasks import in_background
 from tests.support.etcd.cluster import ETCD, free_port
 from tests.support.trust import pem_file
 from tests.support.waiting import until

@@ -14,8 +14,8 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.members import MemberFinder
+from helios_system.tasks import in_background
 from tests.support.etcd.cluster import ETCD, Cluster, free_port
 from tests.support.monitors import live_monitor
 from tests.support.waiting import until

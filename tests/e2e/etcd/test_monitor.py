@@ -13,12 +13,12 @@ from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
+from helios_protocol.timestamps import NS
 from tests.e2e.etcd.logs import was_right
 from tests.e2e.etcd.network import DROPPED
 from tests.support.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember

@@ -38,7 +38,7 @@ def add_account(home: Path) -> None:
     secret = home / "password"
     secret.write_text(PASSWORD)
     add: list[str | Path] = ["user", "add", "ada", "--role", "admin", "--password-file", secret]
-    command = [sys.executable, "-m", "helios_gateway", *add]
+    command = [sys.executable, "-m", "helios_desktop.service", *add]
     subprocess.run(command, check=True, capture_output=True, env=environment_in(home))
 
 
@@ -93,7 +93,7 @@ async def test_history_is_complete_after_any_process_was_killed(
     add_account(home)
     port = free_port()
     url = f"http://127.0.0.1:{port}"
-    gateway = Victim(home, "helios_gateway", "--cluster", f"etcd://{sources}", "--port", str(port))
+    gateway = Victim(home, "helios_desktop.service", "--cluster", f"etcd://{sources}", "--port", str(port))
     laptop = Victim(home, "tests.e2e.etcd.laptop", url, tmp_path / "laptop")
     journal = journal_at(url, tmp_path / "laptop")
     recorded = home / ".local" / "share" / "helios-desktop" / "journals"

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.system.tasks import in_background
-from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.coordinator import Coordinator
+from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.coordinator import Coordinator
+from helios_system.tasks import in_background
 from tests.e2e.nats.gateways import NatsServer
 from tests.support.waiting import until
 

@@ -24,19 +24,19 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
+from helios_desktop.service.recorder.health import RecorderHealth
+from helios_desktop.service.recorder.nats import shared_cluster
+from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.coordinator import Coordinator
+from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
+from helios_desktop.service.recorder.overload import Overload
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.recorder.health import RecorderHealth
-from helios_gateway.recorder.nats import shared_cluster
-from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.coordinator import Coordinator
-from helios_gateway.recorder.nats.shared_cluster import SharedCluster
-from helios_gateway.recorder.overload import Overload
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_system.tasks import in_background
 from tests.e2e.nats.gateways import NATS_SERVER, NatsServer
 from tests.support.waiting import until
 

@@ -18,13 +18,13 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Kind, Observation, tick
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.system.tasks import in_background
-from helios_gateway.recorder.nats import recordings
-from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.client import NatsConnection
-from helios_gateway.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
+from helios_desktop.service.recorder.nats import recordings
+from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.client import NatsConnection
+from helios_desktop.service.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
+from helios_protocol.timestamps import NS
+from helios_system.tasks import in_background
 from tests.e2e.nats.gateways import NatsServer
 from tests.support.waiting import until
 

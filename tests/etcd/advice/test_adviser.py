@@ -13,12 +13,12 @@ from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Rule, Step
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.advice.commands import QUERIES
 from helios_desktop.etcd.distributions import DISTRIBUTIONS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.storage import space
+from helios_protocol.timestamps import NS
 from tests.support.fold_driver import three_live
 from tests.support.incidents import steps_for
 from tests.support.polled_cluster import PolledCluster

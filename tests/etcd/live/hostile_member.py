@@ -12,9 +12,9 @@ from typing import Any, Final
 
 import hpack
 
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.scraper import MAX_METRICS_BYTES
+from helios_protocol.messages import MAX_MEMBERS
 
 METRICS: Final = "/metrics"
 END_STREAM: Final = 1

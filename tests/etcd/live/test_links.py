@@ -2,9 +2,9 @@
 
 import pytest
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live.links import LinkBytes, count_links, raft_bytes, with_interval
 from helios_desktop.etcd.live.metrics import SENT, Scrape
+from helios_protocol.timestamps import NS
 
 BEAT_NS = 5 * NS // 3
 

@@ -4,11 +4,11 @@ import pytest
 
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.etcd.live.log_end import LOG_END, LogEnd, log_end_of
 from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_desktop.etcd.rules import procedures
+from helios_protocol.timestamps import NS
 from tests.support.etcd.log_lines import ZERO_NS, fatal, logged, ready, start, text_of
 from tests.support.etcd.polled import PolledCluster
 

@@ -7,11 +7,11 @@ from typing import cast
 import pytest
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.log_watch import LogWatch
 from helios_desktop.etcd.live.node_log import LogRequest, NodeLog
 from helios_desktop.etcd.live.routes.route import Route
+from helios_protocol.timestamps import NS
+from helios_system.tasks import in_background
 
 
 class Watched:

@@ -5,8 +5,8 @@ import pytest
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.rpc.calls import Call
+from helios_system.tasks import in_background
 from tests.support.etcd.fake_member import FakeMember, status_of, watching
 from tests.support.monitors import live_monitor
 from tests.support.waiting import until

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live import node_log
 from helios_desktop.etcd.live.node_log import SCRIPT, LogRequest, parse_output, read_here
+from helios_protocol.timestamps import NS
 from tests.support.etcd.log_lines import ZERO_NS, fatal, text_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="members run on Linux")

@@ -13,16 +13,16 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import FilesError
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.etcd.live import node_log, past
 from helios_desktop.etcd.live.routes import direct
 from helios_desktop.etcd.logs.contents import contents_since
 from helios_desktop.etcd.logs.parse.parser import parse_log
+from helios_protocol.timestamps import NS
+from helios_system.tasks import Tasks
 from tests.support.etcd.polled import PolledCluster
 from tests.support.etcd.real_logs import real_lines, whole_history
 

@@ -2,12 +2,12 @@
 
 import pytest
 
-from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.report import Alarm, Contact, Restart, Role
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live.metrics import RECEIVED, SYNC_SECONDS, SYNCS, USED, Scrape
 from helios_desktop.etcd.live.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_protocol.messages import PeerChange
+from helios_protocol.timestamps import NS
 from tests.support.etcd.captures import START_NS
 from tests.support.etcd.polled import PolledCluster
 

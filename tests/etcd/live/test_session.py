@@ -14,7 +14,6 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase, tick
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.common_check_steps import prepare_steps
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -24,6 +23,7 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.channel import MAX_RESPONSE_BYTES
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.scraper import Scraper
+from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_member import FakeMember, Reply, session_with, status_of, watching
 
 pytestmark = pytest.mark.usefixtures("short_periods")

@@ -12,11 +12,11 @@ import pytest
 
 from helios_desktop.core.model.formatting import time_text
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.parser import parse_log
+from helios_protocol.timestamps import NS
 from tests.support.etcd.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
 
 pytestmark = pytest.mark.slow

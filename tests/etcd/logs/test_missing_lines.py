@@ -11,10 +11,10 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage, LogHistory
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.members import NEVER
+from helios_protocol.timestamps import NS
 from tests.support.etcd.log_lines import fatal, logged, ready, seconds, start, text_of
 from tests.support.etcd.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
 

@@ -18,11 +18,11 @@ from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.observations import observations_of
 from helios_desktop.etcd.logs.parse.line import LogLine
+from helios_protocol.timestamps import NS
 from tests.support.etcd.real_logs import whole_history
 
 DAY_S: Final = 86_400

@@ -11,11 +11,11 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multiple, precondition, rule
 
-from helios_desktop.core.model.endpoints import LoginAnswer
-from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, Account, AccountRole, LoginFailure
 from helios_gateway.accounts.auth import MAX_CLOCK_SKEW_S, AuthService, SessionState, TokenLifetimes
 from helios_gateway.metrics.counters import Metrics
+from helios_protocol.endpoints import LoginAnswer
+from helios_system.tasks import in_background
 from tests.gateway.seconds_clock import SecondsClock
 from tests.support.tokens import encoded
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import aiohttp
 import pytest
 
-from helios_gateway import cli
+from helios_desktop.service import cli
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile, DemoOrStoredAccounts
 from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.accounts.auth import TokenLifetimes
@@ -27,7 +27,7 @@ Command = Callable[..., None]
 def command(file: AccountFile, passwords: WatchedPasswords, monkeypatch: pytest.MonkeyPatch) -> Command:
     """`helios-gateway user`, with a password where it asks for one."""
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
-    monkeypatch.setattr("helios_gateway.accounts.user_command.Passwords", lambda: passwords)
+    monkeypatch.setattr("helios_desktop.service.user_command.Passwords", lambda: passwords)
 
     def run(*arguments: str, password: str = SECRET) -> None:
         monkeypatch.setattr("getpass.getpass", lambda _prompt: password)

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from argon2 import PasswordHasher
 
-from helios_gateway import cli
+from helios_desktop.service import cli
 from helios_gateway.accounts.account_database import AccountDatabase, default_path
 from helios_gateway.accounts.accounts import Passwords
 from tests.support.systems import DATA_HOME, posix_processes
@@ -39,7 +39,7 @@ def terminal(monkeypatch: pytest.MonkeyPatch) -> ScriptedTerminal:
     scripted = ScriptedTerminal()
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("getpass.getpass", scripted)
-    monkeypatch.setattr("helios_gateway.accounts.user_command.Passwords", lambda: CHEAP)
+    monkeypatch.setattr("helios_desktop.service.user_command.Passwords", lambda: CHEAP)
     return scripted
 
 
@@ -256,7 +256,7 @@ def test_default_account_file_is_in_the_user_data_directory(
 
 def test_without_a_terminal_no_password_is_asked(tmp_path: Path) -> None:
     ended = subprocess.run(
-        [sys.executable, "-m", "helios_gateway", "user", "add", "ada", "--accounts", str(tmp_path / "a")],
+        [sys.executable, "-m", "helios_desktop.service", "user", "add", "ada", "--accounts", str(tmp_path / "a")],
         input=f"{SECRET}\n{SECRET}\n",
         capture_output=True,
         text=True,
@@ -276,7 +276,7 @@ def test_password_is_not_echoed_on_a_terminal(tmp_path: Path) -> None:
     terminal, its_end = pty.openpty()
     arguments = ["user", "add", "ada", "--accounts", str(database.path)]
     command = subprocess.Popen(
-        [sys.executable, "-m", "helios_gateway", *arguments],
+        [sys.executable, "-m", "helios_desktop.service", *arguments],
         stdin=its_end,
         stdout=its_end,
         stderr=its_end,

@@ -9,8 +9,8 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.limits import Limits
+from helios_system.portable import IS_WINDOWS
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
 from tests.support.gateway import SLOW, serving
 from tests.support.waiting import until

@@ -9,11 +9,11 @@ from aiohttp import web
 from argon2 import PasswordHasher
 from msgspec.structs import replace
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, AccountRole, LoginFailure, Passwords
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.metrics.counters import Metrics
+from helios_protocol.endpoints import LoginAnswer
 from tests.gateway.admission.clients import log_in, logged, witness
 from tests.gateway.seconds_clock import SecondsClock
 from tests.support.gateway import SLOW, serving

@@ -8,8 +8,8 @@ import aiohttp
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.backend import NodeEvent
+from helios_protocol.messages import PeerChange
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
 from tests.support.gateway import SLOW, Served, ping, serving

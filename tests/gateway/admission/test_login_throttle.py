@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.model.endpoints import LoginAnswer
+from helios_desktop.service.cli import main
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFile
 from helios_gateway.accounts.accounts import AccountRole, LoginFailure
 from helios_gateway.admission.addresses import rate_key
 from helios_gateway.admission.limits import Limits
 from helios_gateway.admission.login_throttle import LoginThrottle
 from helios_gateway.admission.rejection_log import RejectionLog
-from helios_gateway.cli import main
 from helios_gateway.metrics.counters import Metrics
+from helios_protocol.endpoints import LoginAnswer
 
 
 class Attacked:

@@ -5,9 +5,9 @@ from pathlib import Path
 import aiohttp
 import pytest
 
+from helios_desktop.service.config.schema import AccessSettings, Config
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
-from helios_gateway.config.schema import AccessSettings, Config
-from tests.gateway.running_service import Running, running
+from tests.service.running_service import Running, running
 from tests.support.systems import NO_SUCH_FILE, posix_files
 
 TOKEN, NEXT_TOKEN = "a" * 32, "b" * 32

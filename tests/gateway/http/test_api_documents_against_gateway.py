@@ -13,9 +13,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 from jsonschema import Draft7Validator, Draft202012Validator
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
@@ -24,6 +21,9 @@ from helios_gateway.http.page import PAGE_FILES
 from helios_gateway.simulation.engine.faults import Add, AdvanceTime, Fault, TakeSnapshot, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.endpoints import RestCall
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.topics import Topic
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.gateway import Served, serving
 from tests.support.guide_messages import UNSUBSCRIBE_FRAME

@@ -178,7 +178,7 @@ async def test_metrics_have_no_user_names_or_secrets(served: Served) -> None:
 
 @pytest.mark.slow
 def test_prometheus_client_is_imported_only_for_metrics() -> None:
-    program = "import json, sys, helios_gateway.service, helios_gateway.gateway"
+    program = "import json, sys, helios_desktop.service.service, helios_gateway.gateway"
     program += "; print(json.dumps(sorted(sys.modules)))"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, timeout=180)
     assert "helios_gateway.gateway" in json.loads(done.stdout)

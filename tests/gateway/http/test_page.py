@@ -10,12 +10,12 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.system.tasks import in_background
+from helios_desktop.service.overview import WatchedSimulation
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.overview import WatchedSimulation
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
+from helios_system.tasks import in_background
 from tests.support.browser import Page, browsing
 
 pytestmark = pytest.mark.real_server

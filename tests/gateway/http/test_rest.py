@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_gateway.admission.limits import Limits
+from helios_protocol.endpoints import RestCall
 from tests.support.gateway import Served, serving
 from tests.support.waiting import until
 

@@ -4,10 +4,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.timestamps import ZERO_TIME_S
 from helios_gateway.simulation import response_bodies
 from helios_gateway.simulation.engine.history import RpcTimings
 from helios_gateway.simulation.engine.reports import PeerRecord, RpcRecord, SessionRecord, UptimeRecord
+from helios_protocol.timestamps import ZERO_TIME_S
 
 EMPTY = RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0)
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_gateway.simulation.engine.faults import AdvanceTime, Pause, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster, SimulationClock
+from helios_protocol.endpoints import RestCall
 
 S = 1_000_000_000
 

@@ -11,13 +11,13 @@ from aiohttp import WSMsgType, web
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.message_types import topic_of
-from helios_desktop.core.model.topics import Topic
 from helios_gateway.admission.limits import Limits
 from helios_gateway.metrics.counters import Metrics
 from helios_gateway.websocket.client import Client
 from helios_gateway.websocket.envelopes import Envelopes
 from helios_gateway.websocket.fanout import Channel
+from helios_protocol.message_types import topic_of
+from helios_protocol.topics import Topic
 
 BOUND, LONGEST = 1_000, 2_000
 STEPS = st.lists(

@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.topics import Topic
 from helios_gateway.websocket.envelopes import EncodedMessage
 from helios_gateway.websocket.fanout import MESSAGE_OVERHEAD_BYTES, ReplayBuffer, ResumePoint, parse_since
+from helios_protocol.topics import Topic
 
 
 def _size(messages: list[EncodedMessage]) -> int:

@@ -10,9 +10,9 @@ import pytest
 import trustme
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
+from helios_protocol.messages import PeerChange
 from tests.gateway.raw_socket import RawSocket
 from tests.support.gateway import Served, log_in, serving
 from tests.support.programs import import_uvloop

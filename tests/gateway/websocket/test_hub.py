@@ -11,7 +11,6 @@ import pytest
 from aiohttp import WSMsgType, web
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, LoginFailure
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission.limits import Limits
@@ -23,6 +22,7 @@ from helios_gateway.websocket.client import Client
 from helios_gateway.websocket.envelopes import Envelopes
 from helios_gateway.websocket.fanout import ResumePoint
 from helios_gateway.websocket.hub import Hub
+from helios_protocol.messages import PeerChange
 
 START_S = 100_000
 QUIET = Limits(status_s=3600, latency_s=3600, uptime_s=3600, ping_interval_s=3600, sweep_s=1, grace_s=2)

@@ -10,9 +10,9 @@ import aiohttp
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
+from helios_protocol.messages import PeerChange
 from tests.e2e.attacks.wire import UPGRADE
 from tests.gateway.admission.clients import TOPICS
 from tests.support.gateway import SLOW, Served, next_of, ping, serving

@@ -15,12 +15,12 @@ from helios_desktop.core.config.settings import AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
+from helios_protocol.timestamps import NS
+from helios_system.tasks import Tasks
 from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.support.fakes import FakeCluster, add_to_fleet, open_cluster
 from tests.support.waiting import until

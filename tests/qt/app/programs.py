@@ -6,10 +6,10 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.user import click, opened
 from tests.support.waiting import until
 

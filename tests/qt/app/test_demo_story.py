@@ -2,10 +2,10 @@
 
 import pytest
 
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
-from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_protocol.timestamps import NS
 from tests.qt.graphs.driver import drawn, samples
 from tests.qt.user import click
 from tests.qt.window.steps import arrived, click_time

@@ -9,13 +9,13 @@ from PySide6.QtWidgets import QPlainTextEdit
 from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.desktop import StartOptions, _open, _open_request
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
-from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.user import choose_action, click, opened
 from tests.support.waiting import until
 

@@ -11,13 +11,13 @@ from unittest.mock import Mock
 import pytest
 
 from helios_desktop.core.export.formats import Format
-from helios_desktop.core.model.topics import Topic
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.subscriptions.toggles import TopicSwitch
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.window.subscriptions import TopicSwitch
-from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_protocol.topics import Topic
 from tests.qt.app.programs import export, plain, timeline
 from tests.qt.user import choose, click, fill, opened, press
 from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server

@@ -10,14 +10,14 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.topics import ALL_TOPICS, Topic
+from helios_system.tasks import Tasks
 from tests.qt.app.programs import program_in
 from tests.qt.user import click, fill, press
 from tests.support.guide_server import PASSWORD, USERNAME, guide_server

@@ -8,16 +8,16 @@ import jwt
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net import retry
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.window.header import headline_of
+from helios_desktop.qt.status.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.qt.app.programs import plain, timeline
 from tests.qt.user import click, fill, opened
 from tests.support.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text

@@ -11,8 +11,8 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_gateway.demo.demo_cluster import DemoOptions
-from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
+from helios_desktop.demo.demo_cluster import DemoOptions
+from helios_desktop.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 from tests.qt.app.programs import program_in
 from tests.support.waiting import until
 

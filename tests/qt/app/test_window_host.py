@@ -12,20 +12,20 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.secrets import WAITING
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
-from helios_gateway.demo.demo_cluster import DemoOptions
+from helios_protocol.timestamps import NS
 from tests.qt.user import choose_action, click, press
 from tests.qt.window.steps import arrived
 from tests.support.etcd.real_logs import REAL

@@ -18,9 +18,9 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt import user
 from tests.qt.calibration import reference
 from tests.qt.calibration.reference import Entry, Log, Value, value_at

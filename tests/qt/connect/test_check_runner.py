@@ -13,11 +13,11 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.failures import Failure
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.etcd.choices import SSH
 from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_gateway.demo.embedded_gateway import embedded_gateway
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.qt.connect.checks import add_results
 from tests.support.fakes import FakeHost

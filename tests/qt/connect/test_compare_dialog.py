@@ -3,8 +3,8 @@
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.monitor.data_comparison import ComparisonResult
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.support.waiting import until
 

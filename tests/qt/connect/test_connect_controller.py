@@ -5,10 +5,10 @@ import asyncio
 import pytest
 from PySide6.QtWidgets import QApplication, QWidget
 
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.navigator import Navigator
+from helios_system.tasks import Tasks
 from tests.qt.user import opened
 from tests.support.fakes import FakeHost
 from tests.support.waiting import until

@@ -14,10 +14,10 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.etcd.choices import ETCD, SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.qt.connect.checks import pass_all
 from tests.support.fakes import FakeHost

@@ -4,10 +4,10 @@ import pytest
 from PySide6.QtCore import QSettings
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.view import ViewContext
+from helios_system.tasks import Tasks
 
 
 @pytest.fixture

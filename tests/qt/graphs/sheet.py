@@ -9,10 +9,10 @@ from PySide6.QtGui import QColor, QFontMetricsF, QImage, QPainter
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.placed_graph import GraphStyle
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import DARK
+from helios_protocol.timestamps import NS
 
 NAMES = ("a.example.org", "b.example.org")
 WIDTH = 1_000

@@ -8,10 +8,10 @@ from PySide6.QtWidgets import QApplication, QMenu
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, place
 from tests.qt.window.steps import arrived

@@ -17,11 +17,11 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.timeline.fault_bars import FaultBar
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns, boxes, event_at
 from helios_desktop.qt.style.theme import DARK
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.qt.graphs.sheet import HATCH_PX, NAMES, SCALE, STYLE, WIDTH, Text, column, filled, marked, painted, row
 from tests.support.fakes import FakeCluster
 

@@ -5,10 +5,10 @@ from PySide6.QtCore import QSettings, Qt
 from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.view import ViewContext
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, graph, latency_report, legend, run, samples
 from tests.support.fakes import NS, START_S, FakeCluster, show

@@ -3,8 +3,8 @@
 import pytest
 
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt import user
 from tests.qt.graphs.driver import drawn, fault_row, graph, legend, place, run, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show

@@ -23,15 +23,15 @@ from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
+from helios_protocol.topics import Topic
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
 from tests.support.captured_cluster import RealCluster

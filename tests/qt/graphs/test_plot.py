@@ -21,13 +21,13 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, Marker, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK, ui_font
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 from tests.qt.graphs.sheet import column, filled, marked, row
 
 pytestmark = pytest.mark.usefixtures("qapp")

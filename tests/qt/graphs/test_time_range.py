@@ -18,13 +18,13 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title, time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import LENGTHS_S, RangeDialog, RangeMenu, VisibleRange, range_after_key
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run, stack
 from tests.support.fakes import NS, START_S, FakeCluster, show

@@ -11,12 +11,12 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.qt.simulated import SimulatedFake
 from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of

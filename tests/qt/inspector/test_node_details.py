@@ -8,13 +8,13 @@ from PySide6.QtGui import QGuiApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.observation import Cause, Kind, Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector import node_details
 from helios_desktop.qt.inspector.node_details import NodeDetails
+from helios_protocol.endpoints import RestCall
+from helios_protocol.timestamps import NS
 from tests.qt import user
 from tests.support.captured_cluster import RealCluster
 from tests.support.etcd.captures import START_NS, observations

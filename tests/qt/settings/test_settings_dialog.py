@@ -15,11 +15,11 @@ from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox
 from helios_desktop.core.config.setting_schema import Setting, sections_of
 from helios_desktop.core.config.settings import ALL_KINDS, AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
+from helios_system.tasks import Tasks
 from tests.qt import user
 from tests.support.waiting import until
 

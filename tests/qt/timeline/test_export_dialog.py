@@ -22,7 +22,6 @@ from helios_desktop.core.export.markdown import TABLE_HEAD, markdown_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
-from helios_desktop.core.model.messages import PeerChange, ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay, open_replay
@@ -35,6 +34,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.writing_dialog import default_path
+from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import played
 from tests.qt import user
 from tests.support.fakes import FakeCluster, show, strict_tasks

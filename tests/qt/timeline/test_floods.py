@@ -11,13 +11,13 @@ import pytest
 
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline import index
 from helios_desktop.core.timeline.grouping import group_repeats, unbundled
 from helios_desktop.core.timeline.row import Query, RowKind, event_row
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_desktop.qt.timeline import loader
 from helios_desktop.qt.timeline.loader import Page, Pager
+from helios_protocol.timestamps import NS
 from tests.support.helios_days import record_days
 
 MIDNIGHT_S = 20_000 * 86_400

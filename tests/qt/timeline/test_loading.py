@@ -14,12 +14,12 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.qt.navigator import UNREADABLE
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_system.portable import IS_WINDOWS
 from tests.qt import user
 from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.recordings import NODES, go_on, written

@@ -10,7 +10,6 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.sources.address_parser import parse_address
@@ -18,6 +17,7 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
+from helios_protocol.json_codec import encode
 from tests.qt.user import click
 from tests.support.captured_cluster import GATEWAYS, RealCluster
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of

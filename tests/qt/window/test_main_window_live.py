@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from helios_desktop.core.model.observation import Phase
+from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.qt.user import click
 from tests.support.fakes import show
 from tests.support.monitors import demo_client, demo_config, live_monitor

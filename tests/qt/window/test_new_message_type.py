@@ -16,19 +16,15 @@ BODY = """
 class Compaction(Body, frozen=True):
     entries: BoundedInt
 
-    def summary(self, _event_type):
-        return f"{self.entries} entries compacted"
-
     def record(self):
         return {"entries": self.entries}
 """
 DECLARATION = """
-from helios_desktop.core.model.messages import Compaction
+from helios_protocol.messages import Compaction
 _MESSAGES = (
     MessageType(
         {"compaction": "The log was truncated."},
         Compaction,
-        EventType(Severity.WARNING, "Old entries are gone."),
         Subscription(Topic.COMPACTIONS, "Compactions", "Removed entries"),
     ),
 """
@@ -40,10 +36,10 @@ from helios_desktop.core.cluster.checkpoint import restore
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.model.event import restore_fact, store_fact
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.subscription import decode_request, subscribe_frame
+from helios_protocol.topics import Topic
+from helios_protocol.subscription import decode_request, subscribe_frame
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
-from helios_desktop.qt.window.subscriptions import SubscriptionsButton
+from helios_desktop.qt.subscriptions.toggles import SubscriptionsButton
 from helios_gateway.http.asyncapi import asyncapi_document
 from tests.support.timelines import rows_of
 from tests.support.fakes import FakeCluster, view_of
@@ -55,7 +51,7 @@ fake.frame("node1", "compaction", {"entries": 12})
 monitor, timeline = fake.monitor, Timeline(None)
 timeline.update(LiveFeed().take(monitor.log, monitor.state, fake.now_ns))
 (row,) = [row for row in rows_of(timeline) if row.type == "compaction"]
-assert "12 entries compacted" in row.text and row.severity.name == "WARNING", row
+assert "entries 12" in row.text, row
 body = monitor.log[row.event].body
 assert restore_fact(store_fact(body)) == body
 assert "compaction" in asyncapi_document("1")["components"]["messages"]
@@ -83,10 +79,10 @@ def edit(path: Path, old: str, new: str) -> None:
 
 @pytest.mark.slow
 def test_declared_type_is_decoded_listed_subscribed_and_switched_off(tmp_path: Path, live: FakeCluster) -> None:
-    model = shutil.copytree(ROOT / "helios_desktop", tmp_path / "helios_desktop") / "core/model"
-    edit(model / "messages.py", "\nclass DecodedFrame(", f"{BODY}\nclass DecodedFrame(")
-    edit(model / "topics.py", "\n\nALL_TOPICS", '\n    COMPACTIONS = "compactions"\n\nALL_TOPICS')
-    edit(model / "event_types.py", "\n_MESSAGES: Final = (\n", DECLARATION)
+    protocol = shutil.copytree(ROOT / "server/helios_protocol", tmp_path / "helios_protocol")
+    edit(protocol / "messages.py", "\nclass DecodedFrame(", f"{BODY}\nclass DecodedFrame(")
+    edit(protocol / "topics.py", "\n\nALL_TOPICS", '\n    COMPACTIONS = "compactions"\n\nALL_TOPICS')
+    edit(protocol / "message_types.py", "\n_MESSAGES: Final = (\n", DECLARATION)
     (tmp_path / "checkpoint").write_bytes(store(live.monitor.state))
     environment = os.environ | {"PYTHONPATH": str(ROOT), "QT_QPA_PLATFORM": "offscreen"}
     # With -c, the working directory comes first in the path, and so the copy is imported.

@@ -8,11 +8,11 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import shown_level
+from helios_protocol.timestamps import NS
 from tests.qt import user
 from tests.qt.graphs.driver import drawn
 from tests.support.fakes import FakeCluster, show

@@ -6,7 +6,6 @@ from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import (
     active_observers,
@@ -15,6 +14,7 @@ from helios_desktop.qt.wording.connection_text import (
     shown_level,
     warning_text,
 )
+from helios_protocol.topics import Topic
 from tests.core.cluster.checkpoints import packed
 from tests.support.fakes import NS, FakeCluster
 

@@ -7,12 +7,12 @@ import pytest
 
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, standard_graphs
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_desktop.qt.wording.placeholders import graph_placeholder
+from helios_protocol.endpoints import RestCall
+from helios_protocol.timestamps import NS
 from tests.support.captured_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
 from tests.support.fakes import FakeCluster
 from tests.support.fold_driver import START_S

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation, tick
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 CAPTURES = Path(__file__).parents[2] / "fixtures/etcd"
 START_NS = 1_800_000_000 * NS

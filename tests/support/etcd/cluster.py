@@ -20,7 +20,7 @@ from typing import IO, Any, Final
 import aiohttp
 import trustme
 
-from helios_desktop.core.model.timestamps import format_timestamp
+from helios_protocol.timestamps import format_timestamp
 from tests.e2e.etcd.logs import LoggedTruth, parse_logs
 from tests.e2e.etcd.network import PeerNetwork
 from tests.support.programs import find_server

@@ -26,12 +26,12 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.source import SessionOptions
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.live.responses import METRICS, STATUS
 from helios_desktop.etcd.live.routes.choice import open_route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.session import EtcdSession
+from helios_system.tasks import in_background
 from tests.support.waiting import until
 
 TOKEN: Final = "AbCdEfGhIjKlMnOp.12"

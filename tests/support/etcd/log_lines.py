@@ -4,9 +4,9 @@ import json
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.etcd.logs.findings.symptoms import MemberLines
 from helios_desktop.etcd.logs.parse.parser import parse_log
+from helios_protocol.timestamps import NS, format_timestamp
 
 ZERO_NS: Final = 1_790_000_000 * NS
 

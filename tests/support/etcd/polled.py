@@ -18,9 +18,9 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.live.metrics import LINK_HEARTBEATS, RECEIVED, SENT, Scrape
 from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, STATUS
+from helios_protocol.timestamps import NS
 from tests.support.etcd.captures import START_NS
 
 

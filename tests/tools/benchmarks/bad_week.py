@@ -26,7 +26,6 @@ from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import rebuild
 from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.process import tune
@@ -36,6 +35,7 @@ from helios_desktop.qt.app import desktop
 from helios_desktop.qt.graphs.time_range import LENGTHS_S
 from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.timestamps import NS
 from tests.qt import user
 from tests.support.guide_server import guide_server
 from tests.support.helios_days import Mood, record_days

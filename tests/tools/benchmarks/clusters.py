@@ -22,7 +22,7 @@ from typing import Final
 from aiohttp import ClientError, web
 from aiohttp.test_utils import TestServer
 
-from helios_desktop.core.system.tasks import in_background
+from helios_system.tasks import in_background
 from tests.e2e.etcd.metrics_cache import cached_metrics
 from tests.support.etcd.cluster import HOSTS, Cluster, EtcdError, create_certificates, free_port
 from tests.support.programs import find_server
@@ -119,7 +119,7 @@ async def _gateway(profiles: Mapping[str, _Profile], webhook: str = "") -> Async
         config = Path(folder, "helios-desktop")
         _configure(config, profiles, webhook)
         environment = os.environ | {"XDG_DATA_HOME": folder, "XDG_CONFIG_HOME": folder}
-        gateway = (sys.executable, "-m", "helios_gateway")
+        gateway = (sys.executable, "-m", "helios_desktop.service")
         account = ("user", "add", "ada", "--role=admin", f"--password-file={config / 'password'}")
         async with _process(*gateway, *account, env=environment, stdout=subprocess.DEVNULL) as adding:
             await adding.wait()

@@ -24,7 +24,6 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
@@ -35,6 +34,7 @@ from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
+from helios_protocol.timestamps import NS
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
 from tests.tools.truth.session import RecordingMonitor

@@ -45,7 +45,7 @@ class _Recorder(ServerProcess):
         )
 
     def _command(self) -> Sequence[str]:
-        return [sys.executable, "-m", "helios_gateway", "--config", str(self._folder / "gateway.toml")]
+        return [sys.executable, "-m", "helios_desktop.service", "--config", str(self._folder / "gateway.toml")]
 
     def observations(self) -> int:
         return sum(clusters._Recording(self.pid, self._folder / "helios-desktop" / "journals").observations())

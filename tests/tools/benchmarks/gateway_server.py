@@ -13,13 +13,13 @@ from contextlib import suppress
 import uvloop
 from aiohttp import web
 
-from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import PeerChange
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.backend import NodeEvent, Notice
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.json_codec import encode
+from helios_protocol.messages import PeerChange
 
 PASSWORD = "bench"
 CHANGE = PeerChange("node4", "added", "localhost:8004")

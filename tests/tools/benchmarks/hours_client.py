@@ -13,10 +13,10 @@ from typing import Final
 from helios_desktop.core.cluster.history import series
 from helios_desktop.core.model.event_budget import KeptEvents
 from helios_desktop.core.monitor import monitor
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.tools.benchmarks.process import own_mib
 from tests.tools.benchmarks.whole_program import measure_program
 

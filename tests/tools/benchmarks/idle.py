@@ -54,7 +54,7 @@ sys.exit(main(arguments))
 def measure(is_tiny: bool) -> list[Figure]:
     """Shares of one core, over `SECONDS` each."""
     times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
-    gateway = [sys.executable, "-m", "helios_gateway", "--port", "0", "--node", "all", "--seed", "7"]
+    gateway = [sys.executable, "-m", "helios_desktop.service", "--port", "0", "--node", "all", "--seed", "7"]
     with (
         subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as served,
         ThreadPoolExecutor() as both,

@@ -12,7 +12,6 @@ from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.model.json_codec import encode
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -21,13 +20,14 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.process import tune
 from helios_desktop.plugins import register_plugins
+from helios_protocol.json_codec import encode
+from helios_protocol.timestamps import NS, format_timestamp
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import output, own_mib
 from tests.tools.truth.gateway import START_NS

@@ -12,6 +12,7 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.process import tune
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt import loop
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
@@ -19,7 +20,6 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import DemoOptions
 
 Measure = Callable[[MainWindow, WindowHost], Awaitable[object]]
 

@@ -19,10 +19,10 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.support.waiting import until
 from tests.tools.benchmarks.whole_program import measure_program
 

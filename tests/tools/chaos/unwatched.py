@@ -8,7 +8,7 @@ from typing import Final
 
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 MAX_UNWATCHED_S: Final = 10.0
 CLOCK_ERROR_HOURS: Final = 5

@@ -16,4 +16,4 @@ if __name__ == "__main__":
     right_ns = time.time_ns
     time.time_ns = lambda: right_ns() + hours[0] * 3_600 * 10**9
     time.time = lambda: time.time_ns() / 10**9
-    runpy.run_module("helios_gateway", run_name="__main__")
+    runpy.run_module("helios_desktop.service", run_name="__main__")

@@ -5,15 +5,15 @@ import re
 from typing import Any, Final
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange, Status
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
-from helios_desktop.core.model.topics import ALL_TOPICS
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault, Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.envelopes import Envelopes
+from helios_protocol.messages import PeerChange, Snapshot, StateChange, Status
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.topics import ALL_TOPICS
 from tests.support.fakes import NS, START_S, FakeCluster
 
 BEAT_S: Final = 5

@@ -6,10 +6,10 @@ from typing import Final, NamedTuple
 from PySide6.QtGui import QFont, QTextLayout
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.model.messages import MAX_INT64
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt.style.theme import ui_font
 from helios_gateway.simulation.engine.faults import Stop
+from helios_protocol.messages import MAX_INT64
 from tests.tools.gallery.clusters import GalleryCluster, elected
 
 THREE: Final = ("node1", "node2", "node3")

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 
 @dataclass(frozen=True)

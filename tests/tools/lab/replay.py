@@ -13,8 +13,8 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.plugins import register_plugins
+from helios_protocol.timestamps import NS
 from tests.support.files import FIXTURES
 from tests.tools.judging.statements import Claim, Collector, History, Row, StatedIncident, StatedOutage
 from tests.tools.lab.truth import Truth, read_truth

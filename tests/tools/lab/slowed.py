@@ -16,11 +16,11 @@ from msgspec.structs import replace
 
 from helios_desktop.__main__ import main
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.metrics import GAUGES, Scrape
 from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, METRICS_PERIOD_NS, STATUS
+from helios_protocol.timestamps import NS
 
 SLOWDOWN_VARIABLE: Final = "LAB_SLOWDOWN"
 """The environment variable that makes the monitors of the lab poll less often."""

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.tools.lab.cluster import MAX_RUN_S, Lab, Member
 from tests.tools.lab.network import firewall
 from tests.tools.lab.replay import read_observations

@@ -8,7 +8,7 @@ import pytest
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.tools.judging.statements import History, Row
 from tests.tools.lab.replay import SUFFIX, replay_with_history
 from tests.tools.sequences.plan import SequenceTruth

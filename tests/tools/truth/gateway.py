@@ -7,11 +7,7 @@ from typing import Any, Final
 from msgspec import to_builtins
 from msgspec.structs import replace
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.helios.connection_io import ResumeCursor
 from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.admission.limits import Limits
@@ -21,6 +17,10 @@ from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.reports import NodeView
 from helios_gateway.websocket.envelopes import EncodedMessage, Envelopes
 from helios_gateway.websocket.fanout import ReplayBuffer
+from helios_protocol.endpoints import RestCall
+from helios_protocol.json_codec import encode
+from helios_protocol.messages import PeerChange, ServerError, Snapshot, StateChange
+from helios_protocol.timestamps import NS, format_timestamp
 from tests.gateway.simulation.engine.go_gateway import as_go_gateway
 from tests.tools.truth.spellings import SPELLINGS
 

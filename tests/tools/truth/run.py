@@ -11,13 +11,13 @@ from helios_desktop.core.cluster.history.roles import leadership_intervals
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.messages import PeerChange, StateChange
-from helios_desktop.core.model.timestamps import NS
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from helios_gateway.simulation.engine.reports import PeerChanged, SimulationEvent, StateChanged
+from helios_protocol.messages import PeerChange, StateChange
+from helios_protocol.timestamps import NS
 from tests.tools.judging import checks
 from tests.tools.judging.statements import Period, StatedOutage
 from tests.tools.truth.actual import ANY, FLAPPING_ELECTIONS, UNKNOWN, Answers, Truth, leaderless, led_s

@@ -10,10 +10,8 @@ from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_con
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health.silence import due_for_retry
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
-from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.sources.helios.client import READ_TIMEOUT_S, REQUEST_TIMEOUT_S
 from helios_desktop.core.sources.helios.connection import Connection
@@ -40,10 +38,12 @@ from helios_desktop.core.sources.helios.connection_io import (
     parse_resume_cursor,
 )
 from helios_desktop.core.sources.helios.rest import calls_for
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.simulation.engine.network import EventQueue
+from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.topics import ALL_TOPICS
 from tests.tools.truth.gateway import Gateway, Handler, Socket, wall_ns
 from tests.tools.truth.incidents import FoundIncidents
 

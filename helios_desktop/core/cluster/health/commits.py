@@ -7,7 +7,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import Rise
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
 MAX_GAP_NS: Final = 30 * NS

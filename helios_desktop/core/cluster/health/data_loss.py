@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import ClusterState, DataLoss, ObserverState, Outdated, WriteHistory
 from helios_desktop.core.model.report import MemberStatus, Role, Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
 """How long a loss is reported. Our choice: nothing can show that the loss is over."""

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, ProvedCondition, Role
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
 _LAST_COMMIT_NS: Final = 2 * NS

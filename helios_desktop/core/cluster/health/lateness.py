@@ -5,7 +5,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, BlindSpan, ClusterState
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
 """Ticks are a second apart. The rest is the shortest delay for which a member is blamed."""

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 ELECTION_NS: Final = 10 * NS
 """A follower notices by then that its leader is gone. In our runs, a Go follower took up to 8 s."""

@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import MemberHealth, Reachability, Silence
 from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_desktop.core.model.report import MemberReport, MemberStatus, Role
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
 """Peers report their contact with a member within this time. Our choice: counting etcd's links takes 6 to 8 s."""

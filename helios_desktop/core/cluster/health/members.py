@@ -9,11 +9,11 @@ from helios_desktop.core.cluster.health.evidence import quorum_of
 from helios_desktop.core.cluster.health.role_spans import rename_role_spans
 from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import ListedMember, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.messages import MAX_MEMBERS, PeerChange
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS
 """How long a change is kept, and a member dropped without a quorum is shown. Our choice: time to notice both."""

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan, observers_by_node
 from helios_desktop.core.model.health import LOST, MemberHealth
-from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.report import MemberReport
+from helios_protocol.messages import Stats
 
 SAME_PERIOD_NS: Final = 500_000_000
 """Statuses that arrive this close together describe the same moment. Our choice: half a polling period."""

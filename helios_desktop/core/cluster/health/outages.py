@@ -34,8 +34,8 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, Rise
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
-from helios_desktop.core.model.names import sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
 """With so many writes in `MAX_GAP_NS`, their end means something. Our choice: an idle cluster has one or two."""

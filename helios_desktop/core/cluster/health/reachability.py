@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.health.reachability_cases import assess_member
 from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:

@@ -7,7 +7,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.state import ClusterState, NodeState, observers_by_node
 from helios_desktop.core.model.formatting import amount_text, latency_text
 from helios_desktop.core.model.health import MemberHealth, Reachability
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 HIGH_LAG: Final = 1_000
 """A lag of fewer entries is not worth mentioning. Our choice of a round number."""

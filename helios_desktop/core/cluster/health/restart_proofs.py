@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import KEPT_RISES
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.incident import Certainty, Outage
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 STARTUP_NS: Final = 15 * NS
 """A new process opens its data and takes part in an election within this time. Our choice."""

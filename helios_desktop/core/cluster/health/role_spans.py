@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan
 from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500
 """The maximum number of spans that are kept per node. Our choice, to limit the size of the state."""

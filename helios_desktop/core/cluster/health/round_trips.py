@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.report import RequestCounts
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
 """As for a slow log sync, which a round trip includes. Healthy Go nodes on a busy machine often exceeded 100 ms."""

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.health.evidence import MEASUREMENT_VALID_NS, Ev
 from helios_desktop.core.cluster.health.leader import is_reported_stopped
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.report import Measurement, MemberStatus, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
 BLOCKED_NS: Final = 2 * NS

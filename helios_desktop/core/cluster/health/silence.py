@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import awake_since_ns
 from helios_desktop.core.cluster.state import NO_ANSWER, ClusterState, ObserverState
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _MARGIN_NS: Final = 5 * NS // 2
 """The monitor connects again within 2 s, and then knows whether only its token had expired."""

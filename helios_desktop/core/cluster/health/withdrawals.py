@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import CALM_NS, Certainty, Outage
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _MAX_WITHDRAWN: Final = 100
 _RETURN_NS: Final = 12 * NS

@@ -3,7 +3,7 @@
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 
 def find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:

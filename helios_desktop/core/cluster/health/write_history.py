@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.writes import KEPT_RISES, WriteVerdict
 from helios_desktop.core.cluster.state import ObserverState, Rise, WriteHistory
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 _SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
 

@@ -25,9 +25,9 @@ from helios_desktop.core.cluster.ingest.subscriptions import status_resumed_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import MemberHealth, Writes
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import Measurement, Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
 _SUSPICIOUS_NS: Final = 600 * NS

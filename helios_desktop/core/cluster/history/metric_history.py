@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.history.series import (
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.ingest.present_values import metrics_valid_since_ns, present_metric, present_metrics
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 MAX_NAMES: Final = 64
 """This many metrics have a history at a time, each with all its nodes."""

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 
 class RoleInterval(Struct, frozen=True, gc=False):

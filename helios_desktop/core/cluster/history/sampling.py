@@ -23,11 +23,11 @@ from helios_desktop.core.cluster.ingest.present_values import (
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
-from helios_desktop.core.model.messages import Latency, PeerLatency, Stats
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.messages import Latency, PeerLatency, Stats
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 
 _CATCH_UP_NS: Final = 300 * NS
 """For this long, a node below a commit index that was reported is catching up. After a loss of data, it never will."""

@@ -10,10 +10,10 @@ import numpy.typing as npt
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.messages import Metric
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 
 CAPACITY: Final = 14_400
 """Samples that are kept per series: four hours at one per second."""

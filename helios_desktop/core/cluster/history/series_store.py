@@ -22,8 +22,8 @@ from helios_desktop.core.cluster.ingest.present_values import (
     last_off_ns,
 )
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.messages import MAX_TEXT
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.messages import MAX_TEXT
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_SERIES: Final = 2_000
 """The maximum number of series per cluster, because a server can invent a new peer with each message."""

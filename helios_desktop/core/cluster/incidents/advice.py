@@ -16,10 +16,10 @@ from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.sentences import members_text, with_noun
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.net.failures import explain
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
 
 MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, Span
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 # These limits were chosen with random sequences of faults, and checked on recordings of etcd and of the Go server.
 JOIN_NS: Final = 3 * NS

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import ELECTED_CLUE, KEPT_RUNNING_CLUE, Clue, Incident, Votes
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 MAX_CLUES: Final = 32
 _MAX_CLUES_PER_CAUSE: Final = 8

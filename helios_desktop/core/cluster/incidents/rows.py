@@ -15,7 +15,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Fault, Incident
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 END_UNKNOWN: Final = "end unknown"
 

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Ending, Span
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
 """The `Span.node` of what blames no member."""

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Rule
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Ending, Fault, Title, nodes_of
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _MAX_PARTS: Final = 3
 TOGETHER_NS: Final = 6 * NS

@@ -19,8 +19,6 @@ from helios_desktop.core.cluster.state import (
 )
 from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, one_line
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.message_types import PUSHED, topic_of
-from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.model.observation import (
     FAILED,
     RECEIVING,
@@ -31,9 +29,11 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.reader import Reading
+from helios_protocol.message_types import PUSHED, topic_of
+from helios_protocol.messages import Malformed, Unknown
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 _QUOTED: Final = 10_000
 """How many characters are kept of a message that was not understood."""

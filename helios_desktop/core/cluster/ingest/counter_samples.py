@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.ingest.interval_means import next_mean
 from helios_desktop.core.cluster.ingest.present_values import present_latency
 from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 _TOGETHER_NS: Final = STATUS_PERIOD_NS // 10
 """Statuses that were delayed arrive closer together than this, and say nothing about the rate at present."""

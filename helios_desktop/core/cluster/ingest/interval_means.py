@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import IntervalMean, ObserverState
 from helios_desktop.core.model.formatting import latency_text
-from helios_desktop.core.model.messages import Stats
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.messages import Stats
+from helios_protocol.timestamps import EpochNs
 
 _PROOFS: Final = 3
 """Consecutive pairs of messages that must fit."""

@@ -14,8 +14,8 @@ from helios_desktop.core.cluster.ingest.present_values import present_latency
 from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
 
 _TIMES_USUAL: Final = 10
 _MIN_MS: Final = 50.0

@@ -10,9 +10,9 @@ from typing import Any, Final, TypeVar
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_budget import metric_bytes, metrics_bytes
-from helios_desktop.core.model.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 from helios_desktop.core.model.report import Alarm, ListedMember, MemberReport, MemberStatus, Sourced, safe_name
 from helios_desktop.core.sources.reader import Reading
+from helios_protocol.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 
 MAX_ALARMS: Final = 2 * MAX_MEMBERS
 """Each member can raise both kinds."""

@@ -10,11 +10,11 @@ from typing import Any, Final, NamedTuple
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.messages import Latency, Metric
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS
 from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Role, Sourced
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.messages import Latency, Metric
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import Topic
 
 _TABLE_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
 """The Go gateway repeats its metrics in each status, and leaves the table out if it is empty."""

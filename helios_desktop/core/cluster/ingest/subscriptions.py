@@ -8,8 +8,8 @@ from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.observation import RECEIVING, Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import EpochNs
-from helios_desktop.core.model.topics import Topic
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import Topic
 
 
 def off_spans(state: ClusterState, topic: Topic) -> list[Gap]:

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.incident import Span
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS
 """A finding that comes back within four of etcd's measurements is the same, as with Prometheus' `keep_firing_for`."""

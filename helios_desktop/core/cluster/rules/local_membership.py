@@ -5,7 +5,7 @@ from typing import Final
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Step, Variant
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.names import sorted_names
+from helios_protocol.names import sorted_names
 
 _ADVICE: Final = (
     Step("Give all nodes the same peers, also in their configuration.", "Each new leader goes by its own list."),

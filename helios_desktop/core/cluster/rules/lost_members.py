@@ -13,7 +13,7 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
 from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue, Span
 from helios_desktop.core.model.observation import RECEIVING, Cause
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 JUST_NOW_NS: Final = 3 * NS
 """For this long, a restart is a finding. Our choice: a few polling periods."""

@@ -19,9 +19,9 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health, Reachability
 from helios_desktop.core.model.incident import LOST_CLUE, Clue
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import capitalized, members_text
+from helios_protocol.names import sorted_names
 
 HEALTH: Final = "health"
 """The topic of all incidents that are not about a standing condition."""

@@ -8,12 +8,12 @@ aiohttp takes 0.2 s to import, so whatever connects is imported when it is neede
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
-from helios_desktop.core.model.endpoints import LOGIN_PATHS, SOCKET_PATH, RestCall
 from helios_desktop.core.model.observation import HELIOS_SOURCE
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.helios.reader import READER
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.source import Download, GatewaySession, GatewaySource, SessionOptions
+from helios_protocol.endpoints import LOGIN_PATHS, SOCKET_PATH, RestCall
 
 CHECK_PLAN: Final = (
     CheckStep.ADDRESS,

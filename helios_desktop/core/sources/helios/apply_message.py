@@ -5,18 +5,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import (
-    MAX_METRICS,
-    CustomMetrics,
-    Latency,
-    Metric,
-    PeerLatency,
-    Snapshot,
-    StateChange,
-    Stats,
-    Status,
-    Uptime,
-)
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 from helios_desktop.core.model.report import (
     KEPT_COUNTS,
@@ -32,7 +20,19 @@ from helios_desktop.core.model.report import (
     safe_name,
     with_status,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.messages import (
+    MAX_METRICS,
+    CustomMetrics,
+    Latency,
+    Metric,
+    PeerLatency,
+    Snapshot,
+    StateChange,
+    Stats,
+    Status,
+    Uptime,
+)
+from helios_protocol.timestamps import NS, EpochNs
 
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""

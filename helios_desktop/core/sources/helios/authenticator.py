@@ -7,13 +7,13 @@ expires: with the refresh token if the gateway has issued one, otherwise with th
 from dataclasses import dataclass, replace
 from typing import Final
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
 from helios_desktop.core.sources.helios.rest import login_paths, token_expiry_s
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import is_rejection
+from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.timestamps import NS, EpochNs
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
 RENEW_BEFORE_EXPIRY_SHARE: Final = 0.2

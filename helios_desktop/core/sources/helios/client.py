@@ -11,19 +11,8 @@ from typing import Any, Final
 import aiohttp
 from aiohttp import hdrs
 
-from helios_desktop.core.model.endpoints import (
-    RECORDING_PATH,
-    REFRESH_PATH,
-    LoginAnswer,
-    LoginRequest,
-    RefreshRequest,
-    RestCall,
-)
 from helios_desktop.core.model.formatting import age_text, size_text
-from helios_desktop.core.model.json_codec import decode_as, encode
-from helios_desktop.core.model.messages import Envelope, Malformed, ServerError, Unknown
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, RAFT_NOT_ENABLED, login_paths, socket_url
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -31,6 +20,17 @@ from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallErro
 from helios_desktop.core.sources.net.http import HttpClient, parse_retry_after, read_body, read_whole_body
 from helios_desktop.core.sources.net.interception import is_web_page
 from helios_desktop.core.sources.source import Download
+from helios_protocol.endpoints import (
+    RECORDING_PATH,
+    REFRESH_PATH,
+    LoginAnswer,
+    LoginRequest,
+    RefreshRequest,
+    RestCall,
+)
+from helios_protocol.json_codec import decode_as, encode
+from helios_protocol.messages import Envelope, Malformed, ServerError, Unknown
+from helios_protocol.timestamps import NS, EpochNs
 
 REQUEST_TIMEOUT_S: Final = 15.0
 """For a whole request, including the connection; for a WebSocket, until it is open."""

@@ -8,10 +8,7 @@ import random
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.model.endpoints import LoginAnswer, RestCall
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.authenticator import Authenticator, Tokens
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -35,7 +32,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
 )
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import PING_INTERVAL_S, PollScheduler, ScheduledCall, SocketLiveness
 from helios_desktop.core.sources.net.failures import (
     MAY_BE_PROXY,
@@ -51,6 +47,10 @@ from helios_desktop.core.sources.net.retry import (
     is_rejection,
     needs_user,
 )
+from helios_protocol.endpoints import LoginAnswer, RestCall
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
 
 STABLE_S: Final = 30.0
 """After working for this long, even a failure that is costly to repeat counts as the first."""

@@ -5,12 +5,12 @@ from dataclasses import dataclass, field
 from typing import Final
 from urllib.parse import quote
 
-from helios_desktop.core.model.endpoints import LoginAnswer, RestCall
-from helios_desktop.core.model.json_codec import decode_as
 from helios_desktop.core.model.observation import ConnectionChange
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE
 from helios_desktop.core.sources.net.failures import Failure
+from helios_protocol.endpoints import LoginAnswer, RestCall
+from helios_protocol.json_codec import decode_as
+from helios_protocol.topics import Topic
 
 _BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
 """The boot ID is sent back in a query, which must stay short and plain whatever a server sends."""

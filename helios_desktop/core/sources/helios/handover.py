@@ -3,10 +3,10 @@
 from collections import defaultdict
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.messages import CustomMetrics, Latency, Pong, Status, Uptime
-from helios_desktop.core.model.timestamps import NS, EpochNs, parse_timestamp
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.timers import RECEIVE_TIMEOUT_S
+from helios_protocol.messages import CustomMetrics, Latency, Pong, Status, Uptime
+from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 
 MAX_WAITING_BYTES: Final = 16 * 1024 * 1024
 _OVERHEAD_BYTES: Final = 256

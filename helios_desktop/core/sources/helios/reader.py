@@ -13,25 +13,6 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.json_codec import DECODE_ERRORS, decode_as
-from helios_desktop.core.model.message_types import PUSHED
-from helios_desktop.core.model.messages import (
-    MAX_TEXT,
-    Body,
-    CustomMetrics,
-    DecodedFrame,
-    Latency,
-    Malformed,
-    Metric,
-    Pong,
-    ServerError,
-    Snapshot,
-    StateChange,
-    Status,
-    StatusLeader,
-    Uptime,
-    UptimeHistory,
-)
 from helios_desktop.core.model.observation import (
     CONNECTED,
     STATUS_PERIOD_NS,
@@ -50,8 +31,6 @@ from helios_desktop.core.model.report import (
     role_of,
     safe_name,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs, parse_duration, parse_timestamp
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.apply_message import (
     apply_contacts,
     apply_means,
@@ -63,8 +42,29 @@ from helios_desktop.core.sources.helios.apply_message import (
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, HISTOGRAM_SOURCE, RAFT_NOT_ENABLED
-from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
 from helios_desktop.core.sources.reader import Reader, Reading
+from helios_protocol.json_codec import DECODE_ERRORS, decode_as
+from helios_protocol.message_types import PUSHED
+from helios_protocol.messages import (
+    MAX_TEXT,
+    Body,
+    CustomMetrics,
+    DecodedFrame,
+    Latency,
+    Malformed,
+    Metric,
+    Pong,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Status,
+    StatusLeader,
+    Uptime,
+    UptimeHistory,
+)
+from helios_protocol.subscription import Ping, Subscribe, Unsubscribe, decode_request
+from helios_protocol.timestamps import NS, EpochNs, parse_duration, parse_timestamp
+from helios_protocol.topics import Topic
 
 _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
 """Bodies that a gateway sends in the order in which things happened."""

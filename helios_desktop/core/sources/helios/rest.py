@@ -8,15 +8,15 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from helios_desktop.core.model.endpoints import (
+from helios_desktop.core.sources.helios.codec import REST_BODIES
+from helios_desktop.core.sources.net.address import Address
+from helios_protocol.endpoints import (
     LOGIN_PATHS,
     SOCKET_PATH,
     RestCall,
 )
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.messages import Body
-from helios_desktop.core.sources.helios.codec import REST_BODIES
-from helios_desktop.core.sources.net.address import Address
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.messages import Body
 
 
 class _TokenClaims(Struct, frozen=True, gc=False):

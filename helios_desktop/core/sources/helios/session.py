@@ -13,7 +13,6 @@ from weakref import WeakKeyDictionary
 
 import aiohttp
 
-from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -22,8 +21,6 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
-from helios_desktop.core.model.timestamps import NS, EpochNs
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
 from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.sources.helios.connection import Connection
@@ -54,13 +51,16 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.helios.handover import MAX_WAITING_BYTES, Handover
 from helios_desktop.core.sources.helios.rest import calls_for, token_expiry_s
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S, RECEIVE_TIMEOUT_S
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.source import SessionOptions
-from helios_desktop.core.system.tasks import shielded
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_protocol.messages import Body
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
+from helios_system.tasks import shielded
+from helios_system.timeouts import wait_at_most
 
 _log = logging.getLogger(__name__)
 

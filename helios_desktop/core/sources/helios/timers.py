@@ -4,11 +4,11 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import Final
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS
+from helios_protocol.endpoints import RestCall
+from helios_protocol.timestamps import NS, EpochNs
 
 RECEIVE_TIMEOUT_S: Final = 12.0
 """Without any data for this long, although pings were sent, the connection is dead."""

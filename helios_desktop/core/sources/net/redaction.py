@@ -10,9 +10,9 @@ from urllib.parse import quote, quote_plus
 
 import msgspec
 
-from helios_desktop.core.model.json_codec import decode_as
-from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.net.failures import detail_of
+from helios_protocol.json_codec import decode_as
+from helios_protocol.messages import Malformed
 
 _MAX_REMEMBERED: Final = 16
 """Pending responses cannot contain an older token than the last 16."""

@@ -7,7 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 FIRST_BACKOFF_S: Final = 1.0
 

@@ -8,14 +8,14 @@ from typing import Final
 
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, NO_TLS, failure_of_error, ssl_error_in
 from helios_desktop.core.sources.net.streams import Receiver, certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, Tls, TrustError, client_certificate
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
-from helios_desktop.core.system.timeouts import wait_at_most
+from helios_protocol.timestamps import NS
+from helios_system.timeouts import wait_at_most
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5

@@ -24,13 +24,13 @@ from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
-from helios_desktop.core.system.portable import IS_LINUX
-from helios_desktop.core.system.timeouts import patient_timeout
 from helios_desktop.etcd.addresses import socket_address
 from helios_desktop.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.etcd.live.etcdctl import etcdctl_options
 from helios_desktop.etcd.live.node_log import LogRequest, NodeLog, read_here
 from helios_desktop.etcd.live.responses import Member, split_url
+from helios_system.portable import IS_LINUX
+from helios_system.timeouts import patient_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0

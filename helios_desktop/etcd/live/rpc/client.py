@@ -12,17 +12,17 @@ from google.protobuf.message import Message
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
-from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.proxies import proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
-from helios_desktop.core.system.timeouts import patient_timeout
 from helios_desktop.etcd.live.routes.route import Route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.channel import GrpcChannel
 from helios_desktop.etcd.live.rpc.web_server import find_http_2_proxy
+from helios_protocol.messages import MAX_MEMBERS
+from helios_system.timeouts import patient_timeout
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0

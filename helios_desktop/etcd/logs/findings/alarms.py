@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.starts import STARTING
 from helios_desktop.etcd.logs.findings.symptoms import MemberLines
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
 from helios_desktop.etcd.logs.parse.line import LogLine
+from helios_protocol.timestamps import NS
 
 _APPLY_NS: Final = NS // 2
 """Members apply an alarm at slightly different times, and the first write is refused just before."""

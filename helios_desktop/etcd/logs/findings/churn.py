@@ -14,13 +14,13 @@ from helios_desktop.core.model.series_limits import (
     PLANNED_NS,
     RESTART_PAUSE_NS,
 )
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.elections import LeaderTransition, is_deposed, is_split
 from helios_desktop.etcd.logs.findings.stops import Downtime, ProcessEnd, Stops
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes, LoggedLeadership, in_series
 from helios_desktop.etcd.logs.timeline.members import Run
+from helios_protocol.timestamps import NS
 
 
 def election_faults(

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.sentences import names_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.elections import LeaderTransition, has_timed_out
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
@@ -27,6 +26,7 @@ from helios_desktop.etcd.logs.timeline.leaders import (
     in_series,
 )
 from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, MemberTimeline, Run, Stay
+from helios_protocol.timestamps import NS
 
 _HUNG_NS: Final = 4 * NS
 STARTING_CAMPAIGNS: Final = 4

@@ -7,7 +7,6 @@ So the lines about an election are milliseconds apart, and the begin of the outa
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.stops import Downtime, Stops
 from helios_desktop.etcd.logs.history import LoggedOutage
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
@@ -15,6 +14,7 @@ from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_
 from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
+from helios_protocol.timestamps import NS
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.contacts import STARTING_CAMPAIGNS
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, FaultTimes, in_series
 from helios_desktop.etcd.logs.timeline.members import NEVER, PROBE_NS, MemberTimeline
+from helios_protocol.timestamps import NS
 
 _PAUSE_NS: Final = 60 * NS
 

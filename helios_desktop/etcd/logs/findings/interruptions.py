@@ -9,7 +9,6 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.elections import (
     LeaderTransition,
     contact_ended,
@@ -21,6 +20,7 @@ from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
 from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
+from helios_protocol.timestamps import NS
 
 
 class _Absence(NamedTuple):

@@ -4,9 +4,9 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.parse.line import LogLine
 from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS
+from helios_protocol.timestamps import NS
 
 STARTING: Final = "starting an etcd server"
 _READY: Final = frozenset({"published local member to cluster through raft", "ready to serve client requests"})

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, NO_RESPONSE, ClusterPast, error_of
 from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, MemberTimeline, Run, Stay
+from helios_protocol.timestamps import NS
 
 _CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused|find local node")
 """A member that shuts down forgets its peers before it stops listening. In the text format, only that shows it."""

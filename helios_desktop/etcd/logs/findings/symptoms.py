@@ -15,7 +15,6 @@ from msgspec.structs import replace
 from helios_desktop.core.model.formatting import count_text, duration_text, size_text
 from helios_desktop.core.model.report import RESERVED_FILES
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import MINUTE_NS, NS
 from helios_desktop.etcd.logs.findings.starts import (
     NOT_JOINED,
     STARTING,
@@ -29,6 +28,7 @@ from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.parse.line import LogLine
 from helios_desktop.etcd.logs.parse.messages import duration_ns
 from helios_desktop.etcd.logs.timeline.leaders import FaultTimes, in_series
+from helios_protocol.timestamps import MINUTE_NS, NS
 
 Lines = Sequence[LogLine]
 

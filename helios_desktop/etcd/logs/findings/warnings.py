@@ -9,7 +9,6 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.log_warnings import MAX_WARNINGS, LogWarning
 from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
 from helios_desktop.etcd.logs.parse.line import Burst, LogFile
@@ -18,6 +17,7 @@ from helios_desktop.etcd.logs.parse.tally import merged, similar
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs
 from helios_desktop.etcd.logs.timeline.members import NEVER
+from helios_protocol.timestamps import NS
 
 _MARGIN_NS: Final = 10 * NS
 """Probes and timeouts report a fault this late, and its beginning can be as uncertain."""

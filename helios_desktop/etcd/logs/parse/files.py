@@ -23,12 +23,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.sources.source import STANDARD_INPUT, FilesError
-from helios_desktop.core.system.portable import open_without_waiting, wait_for_data
 from helios_desktop.etcd.logs.parse.line import LogFile
 from helios_desktop.etcd.logs.parse.parser import MAX_RANGES, parse_log
 from helios_desktop.etcd.logs.parse.redaction import safe_text
 from helios_desktop.etcd.logs.parse.tally import MAX_BURSTS, condensed
 from helios_desktop.etcd.logs.parse.thinning import fair_share, joined_ranges, thinned
+from helios_system.portable import open_without_waiting, wait_for_data
 
 MAX_FILES: Final = 100_000
 MAX_KEPT: Final = 100_000

@@ -9,9 +9,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.parse.line import LogLine
 from helios_desktop.etcd.logs.parse.messages import CAMPAIGN, ROLE, LineKind, kind_of
+from helios_protocol.timestamps import NS
 
 _OTHER: Final = LineKind()
 _Ranked = tuple[object, float, LogLine]

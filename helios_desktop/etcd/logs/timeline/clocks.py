@@ -8,9 +8,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import duration_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.timeline.entries import Tag
 from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, MemberLog
+from helios_protocol.timestamps import NS
 
 _Delays = dict[tuple[str, str], list[int]]
 """Per sender and receiver, how long messages took by their two clocks: the true delay plus the difference."""

@@ -3,8 +3,8 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
+from helios_protocol.timestamps import NS
 
 _SHUTDOWN_NS: Final = 30 * NS
 """A shutdown waits for clients and for a transfer, but each for less than this."""

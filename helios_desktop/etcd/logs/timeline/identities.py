@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from itertools import chain, islice, pairwise
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS, EpochNs
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id, read_config, read_entry
 from helios_desktop.etcd.logs.timeline.holes import find_holes
+from helios_protocol.timestamps import NS, EpochNs
 
 SpanNs = tuple[EpochNs, EpochNs]
 

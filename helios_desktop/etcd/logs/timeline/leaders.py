@@ -9,12 +9,12 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Final, TypeVar
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, as_id
 from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs
 from helios_desktop.etcd.logs.timeline.members import NEVER, MemberTimeline, Run, Stay, Timers, read_timeline
+from helios_protocol.timestamps import NS
 
 T = TypeVar("T")
 

@@ -5,10 +5,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.parse.messages import duration_ns
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, read_config
 from helios_desktop.etcd.logs.timeline.identities import MemberLog
+from helios_protocol.timestamps import NS
 
 NEVER: Final = 2**80
 """The end of what lasts until the log ends."""

@@ -9,11 +9,11 @@ from helios_desktop.core.cluster.health.data_comparison import confirmed_differe
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import find_alarm
+from helios_protocol.names import sorted_names
 
 _CONFIRMATIONS: Final = 3
 """Our choice, without false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""

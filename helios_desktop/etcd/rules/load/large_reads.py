@@ -14,8 +14,8 @@ from helios_desktop.core.model.formatting import MB, age_text, count_text, size_
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Measurement, MemberReport
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules.metrics import per_second, start_ns
+from helios_protocol.timestamps import NS
 
 _LARGE_BYTES: Final = 64_000
 """The minimum size of the average response. Our choice: low, since the average includes all small responses."""

@@ -11,9 +11,9 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, 
 from helios_desktop.core.model.formatting import count_text, rough_age_text, size_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import MemberReport, Usage
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules.metrics import measured_members
 from helios_desktop.etcd.rules.trend import steady_rise
+from helios_protocol.timestamps import NS
 
 _MANY: Final = 10_000  # our choice: in our run, 40 000 watchers doubled a member's memory
 _LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * NS: (5_000, 0.5)}

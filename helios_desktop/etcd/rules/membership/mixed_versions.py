@@ -9,8 +9,8 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules import procedures
+from helios_protocol.timestamps import NS
 
 _UPGRADE_NS: Final = 3_600 * NS
 """Our choice: an upgrade restarts the next member within this time, even if it drains and reboots the machine."""

@@ -15,8 +15,8 @@ from helios_desktop.core.model.health import Finding, Writes
 from helios_desktop.core.model.incident import CALM_NS
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules.metrics import measured_members, streak
+from helios_protocol.timestamps import NS
 
 _FIRST_LINK_NS: Final = 6 * NS
 """After a member has started, its links can take this long."""

@@ -12,8 +12,8 @@ from helios_desktop.core.cluster.rules.network import packet_loss
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules.metrics import blocked_sending, covers, measured_members, start_ns, streak
+from helios_protocol.timestamps import NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

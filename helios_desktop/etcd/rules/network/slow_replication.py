@@ -18,9 +18,9 @@ from helios_desktop.core.cluster.rules.network import slow_replication
 from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import PeerRoundTrip, Sourced
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _LONG_MS: Final = 150  # as in etcd's own alert rules
 _TIMES_USUAL: Final = 3  # our choice, so that distance alone is not slow

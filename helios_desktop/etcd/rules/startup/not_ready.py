@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _START_NS: Final = 15 * NS
 """Our choice: a normal start takes less time."""

@@ -13,8 +13,8 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule,
 from helios_desktop.core.model.formatting import count_text, latency_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import Measurement, MemberReport
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
+from helios_protocol.timestamps import NS
 
 _LONG_STEP_MS: Final = 250  # our choice: writes pass between shorter steps
 _MIN_BLOCKED_MS: Final = 2_000  # our choice: as long as a member must stand still to count as blocked

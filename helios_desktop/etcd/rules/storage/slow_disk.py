@@ -18,9 +18,9 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import DiskWrites, Measurement, MemberReport
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
+from helios_protocol.timestamps import NS
 
 _WAL: Final = "WAL fsync"
 _SLOW_MEAN_MS: Final = 50

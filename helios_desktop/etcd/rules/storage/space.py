@@ -14,10 +14,10 @@ from helios_desktop.core.model.formatting import age_text, count_text, rough_age
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import CALM_NS, Clue
 from helios_desktop.core.model.report import MemberReport, Usage
-from helios_desktop.core.model.timestamps import DAY_NS, MINUTE_NS, NS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.etcd.rules.trend import SteadyRise, steady_rise
+from helios_protocol.timestamps import DAY_NS, MINUTE_NS, NS
 
 KEYS: Final = "keys"
 HISTORY: Final = "history"

@@ -9,7 +9,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
-from helios_desktop.core.model.timestamps import DAY_NS, NS, format_timestamp
+from helios_protocol.timestamps import DAY_NS, NS, format_timestamp
 
 URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
 

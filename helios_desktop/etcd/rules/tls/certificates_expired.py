@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_protocol.timestamps import NS, format_timestamp
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -2,9 +2,9 @@
 
 import pytest
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_protocol.endpoints import RestCall
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
 

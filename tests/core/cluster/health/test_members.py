@@ -4,8 +4,8 @@ import pytest
 
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_protocol.messages import PeerChange
 from tests.core.cluster.reporting import viewed, watched
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
 from tests.support.polled_cluster import PolledCluster

@@ -17,8 +17,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS, format_timestamp
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS, format_timestamp
 from tests.support.fold_driver import THREE, FoldDriver
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.tools.lab.replay import replay_with_history

@@ -14,11 +14,11 @@ from helios_desktop.core.cluster.history.series import ALL_RPCS, CAPACITY, Serie
 from helios_desktop.core.cluster.history.series_store import SeriesStore, new_samples, restore_series, split_samples
 from helios_desktop.core.cluster.history.trends import longest_gap_s
 from helios_desktop.core.graphs.samples import growth
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.endpoints import RestCall
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
 from tests.support.fold_driver import START_S, STOPPED, FoldDriver, latency, peer, three_live
 from tests.support.polled_cluster import PolledCluster

@@ -6,12 +6,12 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, tick
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
+from helios_desktop.demo.observer import SimulationObserver
 from helios_gateway.simulation.engine.network import NetworkProfile
 from helios_gateway.simulation.engine.simulation import Simulation
-from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.timestamps import NS
 
 
 class Demo:

@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.fold_driver import three_live
 from tests.support.incidents import steps_for
 

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Observation, Phase
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.polled_cluster import PolledCluster
 
 

@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.examples import examples
 from tests.support.polled_cluster import PolledCluster
 

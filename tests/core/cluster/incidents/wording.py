@@ -3,8 +3,8 @@
 import re
 from collections import Counter
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.timeline.description import IncidentDescription
+from helios_protocol.timestamps import NS
 
 _PRESENT = re.compile(
     r"\b(is|are|has|does|runs|responds|refuses|reports|waits|gets|takes|needs|blocks|looks|counts|locks|hits|lowers"

@@ -8,13 +8,13 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest import connection_stats
 from helios_desktop.core.cluster.state import MAX_SPANS
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import ConnectionEvent, Gap, NodeReach
-from helios_desktop.core.model.messages import Malformed, Unknown
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Phase, connection_observation
-from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import Malformed, Unknown
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import format_timestamp
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live, types
 from tests.support.guide_messages import UNSUBSCRIBE_FRAME
 

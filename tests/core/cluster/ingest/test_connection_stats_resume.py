@@ -9,11 +9,11 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import Event, Gap, summary
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.endpoints import RestCall
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
 from tests.support.fold_driver import THREE, FoldDriver, real_data
 

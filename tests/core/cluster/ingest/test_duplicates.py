@@ -4,10 +4,10 @@ import pytest
 
 from helios_desktop.core.cluster.history.event_log import NOT_KEPT, EventLog
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.messages import CustomMetrics, Metric, PeerChange, Snapshot, StateChange
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import CustomMetrics, Metric, PeerChange, Snapshot, StateChange
 from tests.support.fold_driver import NS, THREE, FoldDriver, keep, three_live, types
 
 COUNTER = {"type": "counter", "help": "", "value": 1}

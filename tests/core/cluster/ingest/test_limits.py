@@ -11,7 +11,6 @@ from helios_desktop.core.cluster.fold import MAX_OBSERVERS, fold
 from helios_desktop.core.cluster.ingest.limits import MAX_ALARMS, limit_reading
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.messages import MAX_MEMBERS, MAX_TEXT
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -21,8 +20,9 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.report import ListedMember, MemberReport, Sourced
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.reader import Reading
+from helios_protocol.messages import MAX_MEMBERS, MAX_TEXT
+from helios_protocol.timestamps import NS
 from tests.support.etcd.polled import PolledCluster
 from tests.support.incidents import steps_for
 

@@ -3,8 +3,8 @@
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns, off_spans
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.fold_driver import FoldDriver, three_live
 
 

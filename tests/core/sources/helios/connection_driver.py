@@ -3,10 +3,7 @@
 import random
 from typing import Any
 
-from helios_desktop.core.model.endpoints import LoginAnswer, RestCall
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -24,6 +21,9 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
 )
 from helios_desktop.core.sources.net.failures import Failure
+from helios_protocol.endpoints import LoginAnswer, RestCall
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS
 
 START_NS = 1_800_000_000 * NS
 

@@ -14,15 +14,15 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_change
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.helios.session import HeliosSession
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.source import SessionOptions
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS
 from tests.support.waiting import until
 
 STATUS = '{"type":"status","timestamp":"2026-11-23T08:21:37Z","data":{"node_id":"node1"}}'

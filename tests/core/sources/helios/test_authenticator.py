@@ -3,11 +3,11 @@
 import jwt
 import pytest
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.net.failures import Failure
+from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.timestamps import NS
 
 NOW_NS = 1_800_000_000 * NS
 

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.model.endpoints import RECORDING_PATH, RestCall
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_protocol.endpoints import RECORDING_PATH, RestCall
+from helios_protocol.subscription import PING_FRAME
 from tests.core.sources.helios.small_gateway import PONG, STATUS, SmallGateway, served
 
 LOGIN = Credentials("ada", "node1")

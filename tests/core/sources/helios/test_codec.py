@@ -6,8 +6,10 @@ from unittest.mock import patch
 
 import pytest
 
-from helios_desktop.core.model.json_codec import decode_as, encode
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.sources.helios.codec import decode, decode_body, split_frame
+from helios_desktop.core.sources.helios.dialects import PartialDecoder
+from helios_protocol.json_codec import decode_as, encode
+from helios_protocol.messages import (
     Body,
     CustomMetrics,
     Latency,
@@ -24,8 +26,6 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_body, split_frame
-from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.guide_server import EXAMPLES, TIMESTAMP, message_text

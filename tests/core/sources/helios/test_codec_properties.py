@@ -12,10 +12,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.json_codec import encode
-from helios_desktop.core.model.messages import DecodedFrame, Malformed, Status
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
+from helios_protocol.json_codec import encode
+from helios_protocol.messages import DecodedFrame, Malformed, Status
 from tests.support import guide_server
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES

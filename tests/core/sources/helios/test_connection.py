@@ -2,10 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.connection import STABLE_S
 from helios_desktop.core.sources.helios.connection_io import (
     CancelLogin,
@@ -25,10 +22,13 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     Wake,
 )
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
+from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 

@@ -2,9 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.endpoints import LOGIN_PATHS, LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import (
     CancelLogin,
     Connect,
@@ -17,8 +15,10 @@ from helios_desktop.core.sources.helios.connection_io import (
     Send,
     TokenReceived,
 )
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.net.failures import Failure
+from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 

@@ -6,10 +6,7 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.model.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.helios.connection import MAX_FAILED_POLLS, SOCKET_RETRY_S
 from helios_desktop.core.sources.helios.connection_io import (
     CancelRead,
@@ -30,7 +27,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
     Wake,
 )
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import (
     FIRST_LIMIT_PAUSE_S,
     MIN_INTERVAL_S,
@@ -38,6 +34,10 @@ from helios_desktop.core.sources.helios.timers import (
     REFUSED_PAUSE_S,
 )
 from helios_desktop.core.sources.net.failures import Failure
+from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 STATUS: Final = RestCall.STATUS

@@ -5,9 +5,7 @@ from collections import deque
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection import SOCKET_RETRY_S
 from helios_desktop.core.sources.helios.connection_io import (
     CloseSocket,
@@ -28,6 +26,8 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, MAX_RETRY_AFTER_S, Retries
+from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import live
 
 CAUSES = [cause for cause in Cause if cause not in (Cause.NONE, Cause.ASKED, Cause.SUDO) and "ssh" not in cause]

@@ -2,10 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios.connection import STABLE_S
 from helios_desktop.core.sources.helios.connection_io import (
     CloseSocket,
@@ -26,6 +23,9 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.timers import SUSPENDED_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
+from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.sources.helios.connection_driver import ConnectionDriver, live
 
 PLACE = ResumeCursor("0123456789abcdef", 42)

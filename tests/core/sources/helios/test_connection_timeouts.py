@@ -3,11 +3,11 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import CloseSocket, FirstFrame, Send, SocketOpened, Wake
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import BUFFERED_S, PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import connecting, live
 
 

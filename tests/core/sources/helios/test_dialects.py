@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_protocol.messages import (
     MAX_MEMBERS,
     MAX_TEXT,
     CustomMetrics,
@@ -32,7 +33,6 @@ from helios_desktop.core.model.messages import (
     UptimeSession,
     UptimeStatistics,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_body
 from tests.support.captured_frames import captured_data, captured_frames
 
 WRONG: list[Any] = [None, {}, [], "x", 5, True, [[]], [None]]

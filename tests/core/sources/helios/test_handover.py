@@ -2,8 +2,8 @@
 
 import pytest
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.handover import Handover
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.messages import message, uptime
 
 

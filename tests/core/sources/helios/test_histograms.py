@@ -3,14 +3,14 @@
 import json
 
 from helios_desktop.core.cluster.history.series import SeriesKey
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.message_summaries import message_summary
-from helios_desktop.core.model.messages import CustomMetrics, Metric
 from helios_desktop.core.model.observation import Kind, Observation, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE
 from helios_desktop.core.sources.helios.timers import PollScheduler
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import CustomMetrics, Metric
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.support.captured_cluster import RealCluster
 

@@ -3,15 +3,15 @@
 import pytest
 
 from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.event import MonitorSuspended, summary
-from helios_desktop.core.model.messages import StateChange
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.report import Contact, MemberStatus, Restart, Role
-from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.reader import MAX_REMEMBERED_PUSHES
-from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import StateChange
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.timestamps import format_timestamp
+from helios_protocol.topics import Topic
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, real_data, three_live, types
 
 STAMP = "2026-11-23T08:00:{:02d}.{:09d}Z"

@@ -5,15 +5,15 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
 from helios_desktop.core.model.report import KEPT_COUNTS, Contact, MemberReport, RequestCounts, Restart, Sourced
-from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.helios.reader import Memory, read
 from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.reader import Reading
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import Stats
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS, format_timestamp
 from tests.support.fold_driver import latency, peer
 
 Message = dict[str, Any]

@@ -5,9 +5,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.endpoints import LoginAnswer, LoginRequest, RefreshRequest
-from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.sources.helios.rest import token_expiry_s
+from helios_protocol.endpoints import LoginAnswer, LoginRequest, RefreshRequest
+from helios_protocol.json_codec import decode_as, encode
 
 KEY = "k" * 32
 

@@ -7,12 +7,12 @@ import websockets
 from aiohttp import WSCloseCode, web
 
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.helios import session as sessions
 from helios_desktop.core.sources.helios.session import HeliosSession
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.sources.helios.small_gateway import (
     PASSWORD,
     PONG,

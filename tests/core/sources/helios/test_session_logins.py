@@ -7,11 +7,11 @@ from functools import partial
 import pytest
 from aiohttp import web
 
-from helios_desktop.core.model.endpoints import LoginAnswer
 from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError, Failure, explain
+from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.small_gateway import (
     PONG,
     STATUS,

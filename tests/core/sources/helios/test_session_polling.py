@@ -9,8 +9,16 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import (
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
+from helios_desktop.core.sources.helios import client as calls
+from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.helios.connection_io import StartRead
+from helios_desktop.core.sources.helios.session import HeliosSession
+from helios_desktop.core.sources.helios.timers import MIN_INTERVAL_S, PollScheduler
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import (
     Body,
     CustomMetrics,
     Latency,
@@ -19,15 +27,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.helios import client as calls
-from helios_desktop.core.sources.helios.client import GatewayClient
-from helios_desktop.core.sources.helios.connection_io import StartRead
-from helios_desktop.core.sources.helios.session import HeliosSession
-from helios_desktop.core.sources.helios.timers import MIN_INTERVAL_S, PollScheduler
-from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_protocol.timestamps import NS
 from tests.core.sources.helios.small_gateway import (
     SessionWatcher,
     SmallGateway,

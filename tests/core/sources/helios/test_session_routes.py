@@ -11,14 +11,14 @@ from typing import Any
 import pytest
 import trustme
 
-from helios_desktop.core.model.endpoints import RECORDING_PATH
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
-from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_protocol.endpoints import RECORDING_PATH
+from helios_system.portable import IS_WINDOWS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.support.proxy import proxied
 from tests.support.systems import posix_files, variables_with_case

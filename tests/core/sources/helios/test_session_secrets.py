@@ -6,10 +6,10 @@ from collections import deque
 import pytest
 from aiohttp import web
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.messages import Status
 from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_protocol.endpoints import RestCall
+from helios_protocol.messages import Status
 from tests.core.sources.helios.small_gateway import SessionWatcher, SmallGateway, hold_politely, served, watched
 from tests.support.guide_server import message_text
 

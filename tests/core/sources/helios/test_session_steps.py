@@ -8,14 +8,14 @@ from itertools import pairwise
 import pytest
 from aiohttp import web
 
-from helios_desktop.core.model.endpoints import LOGIN_PATHS, RestCall
-from helios_desktop.core.model.messages import Latency
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.sources.helios.client import MAX_MESSAGE_BYTES
 from helios_desktop.core.sources.helios.session import BURST_MESSAGES, BURST_NS
-from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.endpoints import LOGIN_PATHS, RestCall
+from helios_protocol.messages import Latency
+from helios_protocol.subscription import PING_FRAME, subscribe_frame
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS
 from tests.core.sources.helios.connection_driver import START_NS
 from tests.core.sources.helios.messages import message
 from tests.core.sources.helios.small_gateway import PONG, STATUS, SessionWatcher, SmallGateway, served, watched

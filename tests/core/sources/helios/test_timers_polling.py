@@ -7,8 +7,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.endpoints import RestCall
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
 from helios_desktop.core.sources.helios.timers import (
     FIRST_LIMIT_PAUSE_S,
@@ -19,6 +17,8 @@ from helios_desktop.core.sources.helios.timers import (
     PollScheduler,
     ScheduledCall,
 )
+from helios_protocol.endpoints import RestCall
+from helios_protocol.timestamps import NS
 
 START_NS: Final = 1_800_000_000 * NS
 ALL: Final = frozenset(RestCall)

@@ -19,7 +19,6 @@ from packaging.requirements import Requirement
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.model.endpoints import LOGIN_PATHS
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.net.address import Address
@@ -28,6 +27,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import MAX_DETAIL_CHARACTERS, CallError, Failure
 from helios_desktop.core.system.process import take_secrets
 from helios_desktop.etcd.live.rpc.calls import Call
+from helios_protocol.endpoints import LOGIN_PATHS
 from tests.support.etcd.fake_member import TOKEN, FakeMember, Reply, client_of
 
 PASSWORD = 'Zq7x"w<\\ü  Kv9j&Yp3m'

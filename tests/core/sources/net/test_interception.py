@@ -7,7 +7,6 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from helios_desktop.core.model.endpoints import RestCall
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.net.address import Address
@@ -15,6 +14,7 @@ from helios_desktop.core.sources.net.credentials import Credentials, RefusedPass
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.etcd.live.rpc.calls import Call
+from helios_protocol.endpoints import RestCall
 from tests.support.etcd.fake_member import client_of
 
 

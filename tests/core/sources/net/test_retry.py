@@ -3,8 +3,8 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.retry import Retries, needs_user
+from helios_protocol.timestamps import NS
 
 LOGINS = {Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO}
 REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}

@@ -25,10 +25,10 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, explain
 from helios_desktop.core.sources.net.streams import Receiver
-from helios_desktop.core.system.tasks import in_background
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.live.responses import CERTIFICATE, SESSION_LIMIT, Member
 from helios_desktop.etcd.live.routes.ssh_route import SshRoute
+from helios_system.tasks import in_background
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User
 from tests.support.etcd.fake_member import FakeMember, Watched, session_with
 from tests.support.monitors import live_monitor

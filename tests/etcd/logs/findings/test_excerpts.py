@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.findings.symptoms import MemberLines, find_symptoms
+from helios_protocol.timestamps import NS
 from tests.support.etcd.log_lines import ZERO_NS, logged, member, start, text_of
 from tests.support.etcd.real_logs import histories_of, real_lines
 

@@ -17,10 +17,10 @@ import pytest
 
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.sources.source import FilesError
-from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.etcd.logs.parse import files
 from helios_desktop.etcd.logs.parse.files import read_files
 from helios_desktop.etcd.logs.parse.line import LogFile
+from helios_system.portable import IS_WINDOWS
 from tests.support.etcd.log_format import LEADER, written
 from tests.support.systems import posix_files
 

@@ -4,10 +4,10 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.etcd.logs.analysis import read_history
 from helios_desktop.etcd.logs.parse.line import LogFile
 from helios_desktop.etcd.logs.parse.parser import parse_log
+from helios_protocol.timestamps import NS
 from tests.support.etcd.real_logs import TRUTHS, contains, real_lines, whole_history
 
 

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.etcd.captures import played, state_at
 from tests.support.polled_cluster import PolledCluster
 

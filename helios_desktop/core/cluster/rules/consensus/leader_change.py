@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _RECENT_NS: Final = 7 * NS  # our choice: the pause of the writes begins seconds before the election
 

@@ -9,8 +9,8 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import standing_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.sentences import members_text
+from helios_protocol.names import sorted_names
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

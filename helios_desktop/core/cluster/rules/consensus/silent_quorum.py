@@ -14,8 +14,8 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Certainty
-from helios_desktop.core.model.names import sorted_names
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _IDLE_NS: Final = 12 * NS
 """An alert waits for three more ticks."""

@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.sentences import members_text
+from helios_protocol.names import sorted_names
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_pa
 from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _STUCK_NS: Final = 9 * NS // 2
 """Our choice: five polling periods of one second, which can be a little short."""

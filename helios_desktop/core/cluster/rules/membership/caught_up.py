@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Scope, Step, takes_part
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 CAUGHT_UP_NS: Final = 60 * NS
 """When a promotion is suggested. Our choice: many tools promote a learner by themselves, and need time for that."""

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.report import ListedMember
 from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _GRACE_NS: Final = 6 * NS
 """Our choice: a member list can be requested less often than the status."""

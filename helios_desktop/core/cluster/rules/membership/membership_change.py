@@ -11,11 +11,11 @@ from helios_desktop.core.cluster.rules.rule import Rule, Step, ToolQuery
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.names import sorted_names
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.series_limits import CHANGE_PAUSE_NS, PLANNED_NS
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS
 
 _MAX_PHRASES: Final = 4
 

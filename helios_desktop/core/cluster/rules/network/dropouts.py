@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 DROPOUTS_NS: Final = 20 * NS
 """Our choice: with a quarter of its packets lost, a member of etcd dropped out about every 5 s."""

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_roun
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import EpochNs
+from helios_protocol.timestamps import EpochNs
 
 
 def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: EpochNs | None = None) -> Finding:

@@ -18,7 +18,7 @@ from helios_desktop.core.model.series_limits import (
     IN_TURN_RESTARTS,
     RESTART_PAUSE_NS,
 )
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
 """The loop is over when the member has run for this long, and for twice the time between its restarts, if that is

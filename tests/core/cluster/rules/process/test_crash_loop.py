@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.timestamps import NS
+from helios_protocol.timestamps import NS
 from tests.support.polled_cluster import PolledCluster
 
 

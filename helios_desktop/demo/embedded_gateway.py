@@ -1,0 +1,81 @@
+"""A gateway with a simulated cluster that runs inside another program, such as the window with `--demo`."""
+
+import secrets
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+
+from helios_desktop.demo.past import SimulatedPast
+from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
+from helios_gateway.admission.limits import Limits
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS, Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+
+
+@dataclass(frozen=True, slots=True)
+class EmbeddedGateway:
+    """The address and login of a demo gateway.
+
+    Attributes:
+        url: The base URL, such as `http://127.0.0.1:41234`.
+        username: The name of the only account, which is an admin.
+        password: The random password of the account.
+        members: Returns the names of the current nodes, running or not.
+        past: The simulated minutes before the start; None without `has_past`.
+    """
+
+    url: str
+    username: str
+    password: str = field(repr=False)
+    members: Callable[[], tuple[str, ...]] = field(repr=False)
+    past: SimulatedPast | None
+
+
+@asynccontextmanager
+async def embedded_gateway(
+    *,
+    nodes: int = 3,
+    seed: int | None = None,
+    has_random_faults: bool = False,
+    speed: float = 1.0,
+    has_past: bool = False,
+) -> AsyncIterator[EmbeddedGateway]:
+    """Serve a simulated cluster on a free loopback port, with a new password each time.
+
+    Args:
+        nodes: The number of nodes at the start, 1 to 9.
+        seed: The seed of the simulation; None for a random seed.
+        has_random_faults: Whether nodes join, crash and transfer leadership at random.
+        speed: Simulated seconds per second.
+        has_past: Whether the simulation begins about three minutes ago. It is then paused until the caller has read all
+            of `EmbeddedGateway.past.observations`.
+
+    Yields:
+        The address and the login. The gateway runs in this event loop until the block is left.
+
+    Raises:
+        PortError: No port can be opened.
+        ValueError: `nodes` is out of range.
+    """
+    simulation = Simulation(
+        seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=True, settings=DEMO_SETTINGS
+    )
+
+    def on_present() -> None:
+        if has_random_faults:
+            simulation.start_random_faults()
+
+    if has_past:
+        past = SimulatedPast(simulation, now_ns=time.time_ns, speed=speed, on_present=on_present)
+        cluster = past.cluster
+    else:
+        past, cluster = None, SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
+        on_present()
+    admin, password = Account("admin", AccountRole.ADMIN), secrets.token_urlsafe(18)
+    # The only client is in the same process and hardly ever reconnects, so a small replay buffer is enough.
+    limits = Limits(ring_bytes=64 << 10)
+    gateway = Gateway({"": cluster}, GatewayOptions(FixedAccounts({admin: password}), port=0, limits=limits))
+    async with gateway.serving():
+        yield EmbeddedGateway(gateway.ports["node1"].url, admin.username, password, cluster.members, past)

@@ -1,0 +1,66 @@
+"""Injects faults into a demo gateway over its HTTP API, as any other client can."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+import aiohttp
+
+from helios_desktop.core.config.cluster_config import DemoError
+from helios_gateway.http.openapi import FaultErrorResponse
+from helios_gateway.http.rest import FAULTS_PATH
+from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, LoginRequest
+from helios_protocol.json_codec import decode_as, encode
+from helios_protocol.messages import Malformed
+
+FAULT_TIMEOUT_S: Final = 5.0
+
+
+@dataclass
+class DemoClient:
+    """Injects faults into the demo gateway that this program started. It logs in when needed.
+
+    Attributes:
+        url: The gateway's base URL, without a slash at the end.
+        username: The name of an admin account, which other clients can use too.
+        password: The password of the account.
+    """
+
+    url: str
+    username: str
+    password: str = field(repr=False)
+    _token: str = field(default="", repr=False)
+
+    async def fault(self, fault: Mapping[str, object]) -> None:
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. `simulation.engine.faults` has all kinds.
+
+        Logs in if needed, and waits up to `FAULT_TIMEOUT_S` for each HTTP response.
+
+        Raises:
+            DemoError: The gateway is unreachable, or has rejected the fault. The text is a message for the user.
+        """
+        try:
+            async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
+                if not self._token:
+                    await self._log_in(http)
+                status, text = await self._post(http, fault)
+                if status == 401:  # the token has expired
+                    await self._log_in(http)
+                    status, text = await self._post(http, fault)
+        except (aiohttp.ClientError, TimeoutError) as error:
+            raise DemoError(f"Demo server unreachable: {str(error) or type(error).__name__}") from error
+        if status != 200:
+            rejection = decode_as(FaultErrorResponse, text)
+            reason = text if isinstance(rejection, Malformed) else rejection.error
+            raise DemoError(f"The demo server rejected the fault: {reason}")
+
+    async def _log_in(self, http: aiohttp.ClientSession) -> None:
+        body = encode(LoginRequest(self.username, self.password))
+        async with http.post(self.url + LOGIN_PATHS[0], data=body) as response:
+            login = decode_as(LoginAnswer, await response.read())
+        self._token = "" if isinstance(login, Malformed) else login.token
+
+    async def _post(self, http: aiohttp.ClientSession, fault: Mapping[str, object]) -> tuple[int, str]:
+        headers = {"Authorization": f"Bearer {self._token}"}
+        async with http.post(self.url + FAULTS_PATH, data=encode(dict(fault)), headers=headers) as response:
+            return response.status, (await response.text()).strip()

@@ -1,0 +1,68 @@
+"""What a client would observe of a simulated cluster, without a socket."""
+
+from collections.abc import Callable
+from typing import Any
+
+from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
+from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.json_codec import encode
+from helios_protocol.messages import ServerError
+from helios_protocol.timestamps import EpochNs, format_timestamp
+
+
+class SimulationObserver:
+    """Turns the messages of a simulated cluster into observations, without a socket.
+
+    The observations have no sequence numbers and the epoch 0, so that a real connection can continue after them.
+
+    Args:
+        cluster: The cluster. A node's events are observed from the first `send_status` for that node on.
+        now_ns: Returns the time for an observation.
+        on_observation: Called with each observation.
+    """
+
+    def __init__(
+        self, cluster: SimulatedCluster, now_ns: Callable[[], EpochNs], on_observation: Callable[[Observation], None]
+    ) -> None:
+        self._cluster = cluster
+        self._now_ns = now_ns
+        self._on_observation = on_observation
+        self._nodes: set[str] = set()
+        cluster.listen(self._on_notice)
+
+    def send_status(self, node: str) -> None:
+        """Pass a `status` message of the named node to `on_observation`, or an `error` if the node is stopped.
+
+        The first call for a node reports a live connection before that, and starts to forward the node's events.
+        """
+        if node not in self._nodes:
+            self._nodes.add(node)
+            self._on_observation(connection_observation(node, 0, self._now_ns(), ConnectionChange(Phase.LIVE)))
+        status = self._cluster.status(node)
+        self.send(node, "error" if isinstance(status, ServerError) else "status", status)
+
+    def send(self, node: str, message_type: str, body: Any) -> None:
+        """Pass one message to `on_observation`.
+
+        Args:
+            node: The node that sends the message.
+            message_type: The `type`, such as "latency".
+            body: The `data`: any value that msgspec can encode.
+        """
+        now_ns = self._now_ns()
+        message = {"type": message_type, "timestamp": format_timestamp(now_ns, 6), "data": body, "simulated": True}
+        self._on_observation(Observation(node, 0, now_ns, Kind.FRAME, encode(message).decode()))
+
+    def disconnect(self) -> None:
+        """Stop forwarding each node's events until the next `send_status` for it. No disconnection is reported."""
+        self._nodes.clear()
+
+    def _on_notice(self, notice: Notice) -> None:
+        match notice:
+            case NodeEvent(str(node), body) if node in self._nodes:
+                self.send(node, notice.message_type, body)
+            case NodeStopped(node) | NodeStarted(node) if node in self._nodes:
+                self.send_status(node)
+            case _:
+                pass

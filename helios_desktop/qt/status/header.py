@@ -1,0 +1,389 @@
+"""The top of the window: the cluster's name, its health and for how long, and what that means for writes."""
+
+from collections.abc import Callable
+from typing import Final
+
+from PySide6.QtGui import QResizeEvent
+from PySide6.QtWidgets import QFrame, QWidget
+
+from helios_desktop.core.cluster.headline import headline_since_ns
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.state import NO_ANSWER, STALE_AFTER_NS, ClusterState
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    age_text,
+    clock_style,
+    count_days,
+    date_time_text,
+    length_text,
+    point_text,
+    row_time_text,
+)
+from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.sentences import as_sentence, members_text, plural
+from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
+from helios_desktop.qt.commands.commands import shown_keys
+from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
+from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
+from helios_desktop.qt.subscriptions.toggles import SubscriptionsButton
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.announcements import announce
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
+from helios_desktop.qt.widgets.heading import Heading, Headline
+from helios_desktop.qt.widgets.labels import (
+    Badge,
+    ElidedLabel,
+    make_label,
+    show_dimmed,
+    show_health,
+    show_kind,
+    show_text,
+    show_tip,
+)
+from helios_desktop.qt.widgets.painting import environment_colours, is_production
+from helios_desktop.qt.wording.connection_text import (
+    ConnectionProblem,
+    ProblemTracker,
+    active_observers,
+    connection_summary,
+    needs_sign_in,
+    recording_text,
+    shown_level,
+    warning_text,
+)
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import Topic
+
+_MINUTE_NS: Final = 60 * NS
+_DATE_FROM_PX: Final = 1_100
+_WORDS_FROM_PX: Final = 860
+"""In a narrower window, symbols replace words to make room for times."""
+_LOST: Final = "Lost the connection to"
+_WRONG: Final = (Health.DEGRADED, Health.CRITICAL)
+_LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
+"""The duration of these levels reads "Healthy for 5 m"."""
+
+
+class Header(QFrame):
+    """The top bar and the headline, filled with the colour of the health. The height does not depend on the health.
+
+    The owner connects the buttons that open something or connect, such as `why`, `reconnect` and `sign_in`.
+
+    Args:
+        view: Supplies the cluster and the shown time.
+    """
+
+    def __init__(self, view: ViewContext) -> None:
+        super().__init__()
+        self._view = view
+        self._problems = ProblemTracker()
+        self.headline = Headline("", "", "")
+        self.summary: Headline | None = None
+        """What happened in the recording; None until that is known."""
+        self._announced: object = None
+        self._announcement = self._now = ""
+        self._level = Health.UNKNOWN
+        self.heading = Heading()
+        self.cluster = ToolButton(kind="title", opens=True)
+        self.alerts_elsewhere = 0
+        """The number of open alerts of the clusters that are not shown. It is written beside the name."""
+        self.badge = Badge()
+        self.insecure = Badge()
+        """Shown for as long as certificates are not verified."""
+        self.domain = ElidedLabel("faint")
+        """The domain that the names of the members leave out. It only gets the room that is left."""
+        self._demo_buttons: tuple[ToolButton, ...] = ()
+        self.time = make_label()
+        """Shows the selected time."""
+        self.live = ToolButton()
+        """Shows the connections; beside a selected time, how the cluster is now."""
+        self.range = ToolButton(opens=True)
+        self.pause = ToolButton()
+        self.search = ToolButton("Search", "search")
+        self.subscriptions = SubscriptionsButton(view)
+        self.turn_on = ToolButton("Turn on", kind="filled")
+        self.wait = make_label(kind="faint")
+        self.why = ToolButton("Why?", kind="filled")
+        self.reconnect = ToolButton("Reconnect now", kind="filled")
+        self.sign_in = ToolButton("Sign in", kind="filled")
+        self._build()
+        view.source_changed.connect(self._on_source_changed)
+        view.appearance_changed.connect(self.refresh)
+        view.navigator.moved.connect(self.refresh)
+
+    def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
+        """Add two buttons at the right of the headline, which are shown only for the demo.
+
+        Args:
+            other: The left button.
+            main: The right button. Its width is fixed, so that a new text moves neither button.
+        """
+        self._demo_buttons = other, main
+        for button in self._demo_buttons:
+            self._lower.addWidget(button)
+            button.hide()
+        main.setFixedWidth(main.sizeHint().width() + PADDING)
+
+    def _on_source_changed(self) -> None:
+        self._problems = ProblemTracker()
+
+    def refresh(self) -> None:
+        """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
+        view, source = self._view, self._view.source
+        if source is None:
+            for button in self._demo_buttons:
+                button.hide()
+            return
+        health, now_ns = view.health, source.now_ns()
+        problem = self._problems.update(active_observers(source.state), now_ns)
+        headline = headline_of(source.state, view.latest_health, problem, now_ns, view.times)
+        if source.state.is_disconnected:
+            headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
+        self._now = headline.text
+        show_dimmed(self.heading, is_dimmed=view.is_loading)
+        if view.is_loading:
+            self._show_bar()
+            self._show_actions(ClusterHealth(level=self._level), None)
+            return
+        if (past := view.past) is not None:
+            headline = Headline(view.names.shorten(health.headline), past.duration, view.names.shorten(health.detail))
+            if past.incident is None and health.leader and view.warnings:
+                headline = headline._replace(text="No fault at this time, but the logs have warnings")
+        elif view.live is None:
+            headline = self.summary or Headline("Reading the recording…", "", "")
+            health = ClusterHealth(headline=headline.text, detail=headline.sentence, is_partial=True)
+        elif source.state.is_disconnected:
+            health = ClusterHealth(headline=headline.text, detail=headline.sentence)
+        self._level = level = shown_level(view.state, health)
+        show_health(self, level)
+        is_plain = health.is_partial or view.missing
+        colour = view.theme.healthy if level is Health.HEALTHY else view.theme.band(level).emphasis
+        self.heading.display(
+            headline,
+            "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level],
+            colour,
+            prefers_warning=health.level not in _WRONG and level is not Health.CRITICAL,
+        )
+        if headline != self.headline:
+            self.headline = headline
+            self.setAccessibleName(headline.text)
+            self.setAccessibleDescription(f"{headline.sentence} {headline.warning}".rstrip())
+            show_tip(self, health.text)
+            self._announce(health)
+        self._show_bar()
+        self._show_actions(health, problem)
+
+    def _announce(self, health: ClusterHealth) -> None:
+        """Announce a new state, but not the figures that change while it lasts."""
+        faults = [(finding.cause, finding.nodes) for finding in health.findings]
+        observers = self._view.state.observers.values() if health.level is Health.UNKNOWN else ()
+        logins = [observer.name for observer in observers if needs_sign_in(observer)]
+        state = (
+            (self._level, health.leader, faults, logins, bool(self.headline.warning))
+            if self._view.is_present
+            else self.headline.text
+        )
+        text = f"{self.headline.text}. {self.headline.sentence} {self.headline.warning}".rstrip()
+        if state != self._announced and text != self._announcement:
+            self._announced, self._announcement = state, text
+            announce(self, text)
+
+    def _show_bar(self) -> None:
+        view, source = self._view, self._view.source
+        if source is None:
+            return
+        show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
+        environment = label_of(source)
+        is_wide = self.width() >= scaled(_WORDS_FROM_PX)
+        elsewhere = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
+        self.cluster.show_parts("  ·  ".join(filter(None, (source.config.name, elsewhere))))
+        warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
+        self.insecure.show_text(
+            warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
+        )
+        self.domain.show_line(view.names.label if is_wide else "")
+        self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
+        self._show_present()
+        band = view.theme.band(self._level)
+        if not view.is_present:
+            self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
+        elif source.config.colour:
+            self.badge.show_text(environment, *environment_colours(source.config.colour))
+        elif is_production(environment):
+            self.badge.show_text(environment, band.badge, band.text)
+        else:
+            self.badge.show_text(environment, None, band.muted)
+        self.subscriptions.refresh()
+        # The edge of a filled button is in line with the text of the others.
+        self._bar.setContentsMargins(0, 0, PADDING if is_wide and not self.subscriptions.isHidden() else 0, 0)
+        self.search.show_parts("Search" if is_wide else "", "search")
+
+    @property
+    def _step(self) -> tuple[str, Callable[[], None]]:
+        """The text of the button `pause`, and what it does."""
+        view, navigator = self._view, self._view.navigator
+        if navigator.selected is not None:
+            return "Go live" if view.live else "Show all", navigator.go_back
+        if view.viewpoint.zoom_s is not None:
+            return "Reset zoom", navigator.go_back
+        return ("Pause", navigator.pause) if view.live else (view.wording.close, navigator.close)
+
+    def _show_time(self, *, is_wide: bool) -> None:
+        view, at_ns, step = self._view, self._view.navigator.selected_ns, self._step[0]
+        zone = clock_style(view.times)
+        has_day = is_wide and at_ns is not None and count_days(zone, at_ns, view.present_ns) > 1
+        at = "" if at_ns is None else point_text(at_ns, zone, with_day=has_day)
+        show_text(self.time, f"as it was at {at}" if at and is_wide else at)
+        show_tip(self.time, date_time_text(at_ns, zone, digits=3, with_zone=True) if at_ns else "")
+        self.time.setVisible(bool(at))
+        self.pause.show_parts(step, "pause" if step == "Pause" else "")
+        self.pause.setToolTip(
+            f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})" if step == "Pause" else ""
+        )
+        show_kind(self._bar, "" if view.is_present else "past")
+        show_kind(self.pause, "" if view.is_present else "primary")
+
+    def _show_present(self) -> None:
+        view, live, health = self._view, self._view.live, self._view.latest_health
+        if live is None:
+            self.live.hide()
+            return
+        if view.is_present:
+            connections, unread = connection_summary(live.state, live.now_ns()), live.state.not_understood_text
+            text = "  ·  ".join(filter(None, (connections.live_text or connections.text, unread)))
+            show_health(self.live, Health.HEALTHY)
+            self.live.show_parts(text, "dot" if connections.level is Health.HEALTHY else "dot_outline")
+            show_tip(self.live, f"{recording_text(live)}\n{unread}".strip())
+        else:
+            level = shown_level(live.state, health)
+            show_health(self.live, level if level in _WRONG else Health.HEALTHY)
+            self.live.show_parts(f"Now: {self._now}", "")
+            show_tip(self.live, f"Now: {self._now}. {health.detail}")
+        self.live.show()
+
+    def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
+        is_disconnected = self._view.latest.is_disconnected
+        has_failed = problem is not None and health.level is Health.UNKNOWN
+        is_lost = self._view.is_present and (is_disconnected or has_failed)
+        self.reconnect.setText("Connect" if is_disconnected else "Reconnect now")
+        needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
+        is_wrong = health.level in _WRONG
+        wait = "" if problem is None or not is_lost else problem.countdown(self._view.now_ns)
+        show_text(self.wait, wait)
+        is_off = Topic.STATUS not in self.subscriptions.topics
+        is_unexplained = health.level is Health.UNKNOWN and self._view.is_present and not (is_lost or is_off)
+        for button, is_offered in (
+            (self.turn_on, is_off),
+            (self.wait, bool(wait)),
+            (self.why, (is_wrong or is_unexplained) and self._view.viewpoint.page != "why"),
+            (self.reconnect, is_lost and not needs_login),
+            (self.sign_in, needs_login),
+            *((button, self._view.demo is not None and self._view.is_present) for button in self._demo_buttons),
+        ):
+            button.setVisible(is_offered)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Follow the size of the window."""
+        super().resizeEvent(event)
+        measures = measures_for(self.window().width())
+        self.setFixedHeight(measures.header)
+        self._bar.setFixedHeight(measures.top_bar)
+        self._show_bar()
+
+    def _build(self) -> None:
+        self._bar = QWidget()
+        self._bar.setObjectName("bar")
+        titles = self.cluster, self.badge, self.insecure, self.time, self.domain
+        controls = self.live, self.range, self.pause, self.search, self.subscriptions
+        margins = MARGIN - PADDING, 0, MARGIN - PADDING, 0
+        self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
+        below, actions = QWidget(), (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
+        self._lower = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
+        below.setLayout(self._lower)
+        self.setLayout(vbox(self._bar, below))
+        self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
+        for button in (self.cluster, self.live):
+            button.allow_shrinking()
+        show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
+        for action in actions:
+            action.hide()
+        self.search.setAccessibleName("Search")
+        self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
+        self.pause.clicked.connect(lambda: self._step[1]())  # noqa: PLW0108 - the step changes
+        self.setFixedHeight(measures_for(0).header)
+
+
+def headline_of(
+    state: ClusterState,
+    health: ClusterHealth,
+    problem: ConnectionProblem | None,
+    now_ns: EpochNs,
+    times: TimeStyle = TimeStyle.LOCAL,
+) -> Headline:
+    """Return the headline of a cluster, with short names.
+
+    Args:
+        state: The state of the cluster.
+        health: The assessment of `state` at `now_ns`.
+        problem: The worst connection problem, if any. The sentence names it if the health is unknown.
+        now_ns: The time up to which the duration is counted.
+        times: The time format.
+    """
+    text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
+    if problem is not None and health.level is Health.UNKNOWN:
+        text, sentence, since_ns = _about_connections(state, health, problem, now_ns)
+    if health.level is Health.UNKNOWN and shown_level(state, health) is Health.CRITICAL:
+        text = f"No {state.noun} is responding" if text == health.headline else text
+        sentence = _at_last_report(state, times)
+    lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
+    if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
+        lasted = age_text(minutes * _MINUTE_NS)  # seconds would be movement without information
+    duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR and not text.startswith(_LOST) else lasted
+    if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
+        sentence += " Latency is not monitored."
+    names = short_names(state.members)
+    return Headline(names.shorten(text), duration, names.shorten(sentence), names.shorten(warning_text(state, now_ns)))
+
+
+def _about_connections(
+    state: ClusterState, health: ClusterHealth, problem: ConnectionProblem, now_ns: EpochNs
+) -> tuple[str, str, EpochNs | None]:
+    """Return both lines and the start of the timer, if the health is unknown and a connection has a problem."""
+    observers = active_observers(state)
+    lost = {
+        observer.node: observer.connection.lost_ns or now_ns
+        for observer in observers
+        if observer.node and observer.connection.failure in NO_ANSWER
+    }
+    who = f"all {state.noun}s" if 1 < len(lost) >= len(state.members) else members_text(sorted_names(lost))
+    if not any(observer.connection.phase in RECEIVING for observer in observers):
+        # Until it has worked once, the user is still setting it up.
+        rest = ClusterHealth().writes_text if state.members else problem.next_step
+        since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
+        text = f"{_LOST} {who}" if problem.observer.node in lost else "Not connected"
+        return text, f"{problem.summary} {rest}", since_ns
+    if problem.observer.node in lost and now_ns - max(lost.values()) <= STALE_AFTER_NS:
+        return f"{_LOST} {who}", f"{problem.title}. Waiting for the next reports.", max(lost.values())
+    return health.headline, f"{problem.summary} {health.writes_text}", headline_since_ns(state, health)
+
+
+def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
+    """Return why the cluster was critical when the last report arrived."""
+    reported_ns = max(observer.report.reported_ns for observer in state.observers.values())
+    at = row_time_text(reported_ns, state.now_ns, clock_style(times))
+    outage = next((outage for outage in state.outages[-1:] if outage.ended_ns is None), None)
+    if outage is None:
+        return f"The cluster was critical at the last report, {at}."
+    return as_sentence(f"{outage.past_effect} at the last report, {at}", *outage.observed)
+
+
+def label_of(source: ClusterSource) -> str:
+    """Return what badge and title add to the name, such as `PROD` or `DEMO RECORDING`; or ""."""
+    environment = environment_of(source)
+    return f"{environment} RECORDING".lstrip() if isinstance(source, Replay) else environment

@@ -1,0 +1,1 @@
+"""The subscription toggles: which topics the servers send."""

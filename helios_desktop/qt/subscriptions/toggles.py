@@ -1,0 +1,265 @@
+"""The *Subscriptions* button in the top bar, and its popover with a switch per topic."""
+
+from functools import partial
+from typing import Any, Final
+
+from PySide6.QtCore import QPoint, QSize, Qt, QTimer
+from PySide6.QtGui import QHideEvent, QKeyEvent
+from PySide6.QtWidgets import QFrame
+
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.formatting import TimeStyle, amount_text, clock_style, minute_text, rough_age_text
+from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
+from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.style_sheet import BODY, GAP, PAD, SMALL
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.fields import Switch
+from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_kind, show_text
+from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD
+from helios_desktop.qt.wording.connection_text import active_observers
+from helios_protocol.message_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
+from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.topics import ALL_TOPICS, Topic
+
+_SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
+_RELAYED: Final = "A recorder forwards everything it sees, so nothing can be turned off here."
+_WORDS_FROM_PX: Final = 1_000
+"""In a narrower window, the button is only a symbol."""
+_UPDATE_MS: Final = 1_000
+_DAY_NS: Final = 86_400 * NS
+
+
+class TopicSwitch(Switch):
+    """A row with the subscription switch of `topic`, its name and its description. The owner connects the switch.
+
+    Attributes:
+        traffic: The text last given to `show_traffic`, such as `12 per minute`.
+    """
+
+    def __init__(self, topic: Topic) -> None:
+        super().__init__()
+        self._subscription = SUBSCRIPTIONS[topic]
+        self.traffic, self._traffic = "", make_label()
+        name = make_label(self._subscription.name, font=ui_font(BODY, MEDIUM))
+        contents = make_label(self._subscription.contents, kind="faint", font=ui_font(SMALL))
+        margins = super().sizeHint().width() + PAD, 6, 0, 6
+        self._row = hbox(vbox(name, contents), None, self._traffic, gap=PAD, margins=margins)
+        self.setLayout(self._row)
+        self.setAccessibleName(self._subscription.name)
+        self.setCursor(Qt.CursorShape.PointingHandCursor)
+
+    def show_traffic(self, traffic: str) -> None:
+        """Show a text such as `12 per minute` or `off` at the right end of the row."""
+        if traffic != self.traffic:
+            self.traffic = traffic
+            self.setAccessibleDescription(f"{self._subscription.contents}: {traffic}")
+            show_text(self._traffic, traffic)
+            show_kind(self._traffic, "" if traffic[:1].isdigit() else "faint")
+
+    def sizeHint(self) -> QSize:
+        """Return the size of the whole row."""
+        return self._row.sizeHint()
+
+
+class SubscriptionsPopover(QFrame):
+    """A switch per topic, which applies immediately. The popover stays open until Escape or a click outside."""
+
+    def __init__(self, view: ViewContext, button: "SubscriptionsButton") -> None:
+        super().__init__(button.window(), Qt.WindowType.Popup)
+        self._view = view
+        self._button = button
+        self.heading = make_label("", font=ui_font(weight=SEMIBOLD))
+        self.all = ToolButton("All", kind="filled")
+        self.none = ToolButton("None", kind="filled")
+        self.switches = {topic: TopicSwitch(topic) for topic in SUBSCRIPTIONS}
+        self.note = make_note()
+        self._timer = QTimer(self, interval=_UPDATE_MS)
+        self._build()
+
+    def refresh(self) -> None:
+        """Show the subscriptions as they are now, also while a past time is selected."""
+        monitor = self._button.monitor
+        if monitor is None:
+            self.hide()
+            return
+        state, can_change = monitor.state, not monitor.is_relayed
+        show_text(self.heading, f"Messages from {plural(len(active_observers(state)), 'gateway')}")
+        show_text(self.note, "Messages that you turn off are not received or recorded." if can_change else _RELAYED)
+        for button in (self.all, self.none):
+            button.setVisible(can_change)
+        for topic, switch in self.switches.items():
+            is_on = topic in self._button.topics
+            switch.setEnabled(can_change)
+            switch.setChecked(is_on)
+            switch.show_traffic(
+                traffic_text(state, topic, monitor.now_ns())
+                if is_on
+                else _off_text(off_since_ns(state, topic), monitor.now_ns(), self._view.times)
+            )
+
+    def open(self) -> None:
+        """Show the popover below the button, with the same right edge."""
+        button = self._button
+        self.refresh()
+        width = self.sizeHint().width() + self.fontMetrics().horizontalAdvance("since 00:00")  # the texts change
+        self.resize(width, self.heightForWidth(width))
+        corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
+        self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
+        self.show()
+        self._timer.start()
+        self.switches[Topic.STATUS].setFocus()
+
+    def hideEvent(self, event: QHideEvent) -> None:
+        """Stop updating the rates."""
+        super().hideEvent(event)
+        self._timer.stop()
+
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Enter presses the control with the focus, as in the window."""
+        focused = self.focusWidget()
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, ToolButton | Switch):
+            focused.click()
+        else:
+            super().keyPressEvent(event)
+
+    def _subscribe(self, topics: frozenset[Topic], is_on: bool) -> None:
+        self._view.subscribe(topics, is_on=is_on)
+        self._button.refresh()
+        self.refresh()
+
+    def _build(self) -> None:
+        self.setProperty("kind", "dialog")
+        self.setAccessibleName("Subscriptions")
+        # Otherwise the click on the button that closes it would open it again.
+        self.setAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
+        self._timer.timeout.connect(self.refresh)
+        for button, is_on in ((self.all, True), (self.none, False)):
+            button.setAccessibleName(f"Turn all subscriptions {'on' if is_on else 'off'}")
+            button.clicked.connect(lambda _is_checked, is_on=is_on: self._subscribe(ALL_TOPICS, is_on))
+        for topic, switch in self.switches.items():
+            switch.clicked.connect(lambda is_on, topic=topic: self._subscribe(frozenset({topic}), is_on))
+        head, rows = hbox(self.heading, None, self.all, self.none), vbox(*self.switches.values())
+        self.setLayout(vbox(head, make_rule(), rows, make_rule(), self.note, gap=GAP, margins=(PAD, GAP, PAD, PAD)))
+
+
+class SubscriptionsButton(ToolButton):
+    """Shows how many topics are on. It is hidden in a replay, and for a source without topics."""
+
+    def __init__(self, view: ViewContext) -> None:
+        super().__init__("Subscriptions", kind="filled", opens=True)
+        self._view = view
+        self._popover: SubscriptionsPopover | None = None
+        self.clicked.connect(self.open)
+        view.subscriptions_requested.connect(self.open)
+
+    @property
+    def monitor(self) -> Monitor | None:
+        """The monitor of the shown cluster; None unless it is live and all its servers support subscriptions."""
+        source = self._view.live
+        if source is None:
+            return None
+        observers = source.state.observers.values()
+        return source if observers and all(observer.capabilities.has_topics for observer in observers) else None
+
+    @property
+    def topics(self) -> frozenset[Topic]:
+        """The subscribed topics of the shown cluster; all topics if `monitor` is None or gets relayed observations."""
+        monitor = self.monitor
+        return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
+
+    @property
+    def popover(self) -> SubscriptionsPopover:
+        """The popover with the switches of the topics. It is created on first use, so the window appears sooner."""
+        if self._popover is None:
+            self._popover = SubscriptionsPopover(self._view, self)
+        return self._popover
+
+    def refresh(self) -> None:
+        """Update the button's label with the number of subscribed topics, and hide the button if `monitor` is None.
+
+        Call it when the shown cluster, its subscriptions or the window's width may have changed. A narrow window
+        gets an icon, with the number only if a topic is off.
+        """
+        count = f"{len(self.topics)} of {len(Topic)}"
+        self.setVisible(self.monitor is not None)
+        is_wide = self.window().width() >= scaled(_WORDS_FROM_PX)
+        narrow = ("" if self.topics == ALL_TOPICS else count, "switch")
+        self.show_parts(*((f"Subscriptions  {count}", "") if is_wide else narrow))
+        self.setAccessibleName(f"Subscriptions, {count}")
+
+    def open(self) -> None:
+        """Open the popover."""
+        if self.monitor is not None:
+            self.popover.open()
+
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the action that opens the popover, and one action per topic that toggles its subscription."""
+        place = MenuSection.SUBSCRIPTIONS
+        switches = (
+            Action(
+                f"subscriptions.{topic.value}",
+                f"{subscription.name} subscription",
+                partial(self._toggle, topic),
+                place,
+                tip=subscription.contents,
+                needs=self._needs_switches,
+                is_on=partial(self._is_on, topic),
+                synonyms=f"{_SYNONYMS} peers" if topic is Topic.PEER_CHANGES else _SYNONYMS,
+            )
+            for topic, subscription in SUBSCRIPTIONS.items()
+        )
+        show = Action("subscriptions.show", "&Subscriptions…", self.open, place, needs=self._needs_topics)
+        return (show, *switches)
+
+    def _is_on(self, topic: Topic) -> bool:
+        return topic in self.topics
+
+    def _toggle(self, topic: Topic) -> None:
+        self._view.subscribe({topic}, is_on=not self._is_on(topic))
+        self.refresh()
+
+    def _needs_topics(self, context: ActionContext) -> str:
+        return needs_connection(context) or ("" if self.monitor else "Only Helios gateways have subscriptions.")
+
+    def _needs_switches(self, context: ActionContext) -> str:
+        monitor = self.monitor
+        return self._needs_topics(context) or (_RELAYED if monitor is not None and monitor.is_relayed else "")
+
+
+def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
+    """Return the rate of a periodic topic over all gateways, such as `12 per minute`.
+
+    Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
+    """
+    observers = active_observers(state)
+    rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)
+    if rate_hz and types_of(topic) & PERIODIC_TYPES:
+        return f"{amount_text(round(60 * rate_hz))} per minute"
+    last_ns = max((_last_ns(topic, observer) for observer in observers), default=0)
+    return f"last {rough_age_text(now_ns - last_ns)} ago" if last_ns else "no messages yet"
+
+
+def _last_ns(topic: Topic, observer: ObserverState) -> int:
+    """Some gateways never push a topic, but report the same data in a status or over REST."""
+    report = observer.report
+    found: Sourced[Any] | None = {
+        Topic.STATUS: report.status,
+        Topic.LATENCY: report.latency,
+        Topic.UPTIME: report.uptime,
+        Topic.SNAPSHOT: report.snapshot,
+        Topic.CUSTOM_METRICS: report.metrics,
+    }.get(topic)
+    return observer.traffic.topics[topic].last_seen_ns or (0 if found is None else found.at_ns)
+
+
+def _off_text(since_ns: int | None, now_ns: int, times: TimeStyle) -> str:
+    if since_ns is None:
+        return "off"
+    return f"off since {minute_text(since_ns, clock_style(times), with_day=now_ns - since_ns >= _DAY_NS)}"

@@ -1,0 +1,1 @@
+"""The program `helios-gateway`: the demo server and the recorder."""

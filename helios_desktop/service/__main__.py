@@ -1,0 +1,18 @@
+"""The command `helios-gateway`."""
+
+import sys
+
+from helios_desktop.core.system.terminal import adapt_windows_streams
+from helios_desktop.service import cli
+from helios_system.root import use_own_folders
+
+
+def main() -> int:
+    """Prepare the process, run the command, and return its exit code."""
+    adapt_windows_streams()
+    use_own_folders(cli.PROGRAM)
+    return cli.main()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

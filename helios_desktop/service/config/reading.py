@@ -1,0 +1,159 @@
+"""Reads the configuration: the command line overrides environment variables, which override the file.
+
+Every error is one message that names the line, the variable or the option.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Final
+
+import msgspec
+from msgspec.inspect import VarTupleType
+from msgspec.structs import replace
+
+from helios_desktop.core.config.setting_reader import example_text, read_settings
+from helios_desktop.core.config.setting_schema import settings_of
+from helios_desktop.core.config.toml_file import FileError, line_of, read_config_text, unknown_key
+from helios_desktop.service.config.schema import Config, KeyPath
+
+PREFIX: Final = "HELIOS_GATEWAY_"
+_KUBERNETES_VARIABLE: Final = re.compile(r"(PORT(_\d.*)?|SERVICE_.*)\Z")
+"""Variables that Kubernetes sets in each container if there is a service called "helios-gateway"."""
+
+
+class ConfigError(Exception):
+    """The configuration is invalid. The text is a message for the user."""
+
+
+@dataclass(frozen=True, slots=True)
+class ConfigArgument:
+    """A value from the command line or the environment that overrides a key of the configuration.
+
+    Attributes:
+        name: The option or variable, for error messages, such as "--port" or "HELIOS_GATEWAY_SERVER_PORT".
+        value: The value, which `read_config` checks against the key's type.
+    """
+
+    name: str
+    value: Any
+
+
+@dataclass(frozen=True, slots=True)
+class LoadedConfig:
+    """The configuration, and the origin of its values for error messages.
+
+    Attributes:
+        config: The values, with all overrides applied.
+        file: The configuration file; None if there is none.
+        text: The content of `file`; "" without a file.
+        overrides: The name of the option or environment variable that set a key, by `(section, key)`.
+    """
+
+    config: Config
+    file: Path | None
+    text: str = field(repr=False)
+    overrides: Mapping[KeyPath, str]
+
+    def name(self, path: KeyPath, option: str = "") -> str:
+        """Return the name of a key for an error message: the option or variable that set it, or `[section] key`.
+
+        Args:
+            path: The section and the key.
+            option: The key's command line option. It is returned if there is neither an override nor a file.
+        """
+        return self.overrides.get(path) or (option if option and self.file is None else f"[{path[0]}] {path[1]}")
+
+    def error(self, path: KeyPath, message: str) -> ConfigError:
+        """Return an error about a key, for the caller to raise.
+
+        Args:
+            path: The section and the key.
+            message: The text for the user. File and line are put before it, unless there is no file or the key is
+                overridden.
+        """
+        if self.file is None or path in self.overrides:
+            return ConfigError(message)
+        return ConfigError(f"{self.file}, line {line_of(self.text, path)}: {message}")
+
+
+def read_config(
+    file: Path | None, environment: Mapping[str, str], arguments: Mapping[KeyPath, ConfigArgument]
+) -> LoadedConfig:
+    """Read the configuration. Use `check_config` to check whether the values fit together.
+
+    Args:
+        file: The TOML file; None for the defaults. Relative paths in the file start at its folder.
+        environment: The environment variables. `HELIOS_GATEWAY_SECTION_KEY` overrides the file.
+        arguments: The values from the command line, by `(section, key)`. They override file and environment.
+
+    Raises:
+        ConfigError: The file cannot be read, a key is unknown, or a value is invalid.
+    """
+    config, text = (Config(), "") if file is None else _read_file(file)
+    overrides = {}
+    for path, argument in (*_variables(environment), *arguments.items()):
+        setting = settings_of(Config)[path]
+        try:
+            # Not strict, because environment variables are strings.
+            value = setting.of(msgspec.convert({path[0]: {path[1]: argument.value}}, Config, strict=False))
+        except msgspec.ValidationError:
+            raise ConfigError(f"{argument.name} must be {setting.wanted}.") from None
+        config = with_value(config, path, value)
+        overrides[path] = argument.name
+    return LoadedConfig(config, file, text, overrides)
+
+
+def _read_file(file: Path) -> tuple[Config, str]:
+    try:
+        text = read_config_text(file, must_exist=True)
+    except FileError as error:
+        raise ConfigError(str(error)) from None
+    config, mistakes = read_settings(text, Config)
+    if mistakes:
+        raise ConfigError(f"{file}, line {mistakes[0].line}: {mistakes[0].reason}")
+    for path, setting in settings_of(Config).items():
+        if setting.is_path and setting.of(config):
+            config = with_value(config, path, str(file.parent / setting.of(config)))
+    return config, text
+
+
+def _variables(environment: Mapping[str, str]) -> Iterator[tuple[KeyPath, ConfigArgument]]:
+    settings = {variable_name(path): setting for path, setting in settings_of(Config).items()}
+    for name, text in environment.items():
+        if not name.startswith(PREFIX) or _KUBERNETES_VARIABLE.match(name.removeprefix(PREFIX)):
+            continue
+        if name not in settings:
+            raise ConfigError(f"in the environment: {unknown_key(name, list(settings))}")
+        items = [part.strip() for part in text.split(",") if part.strip()]
+        yield (
+            settings[name].path,
+            ConfigArgument(name, items if isinstance(settings[name].type, VarTupleType) else text),
+        )
+
+
+def variable_name(path: KeyPath) -> str:
+    """Return the environment variable that overrides a `(section, key)`, such as `HELIOS_GATEWAY_SERVER_PORT`."""
+    return f"{PREFIX}{path[0].upper()}_{path[1].upper()}"
+
+
+def with_value(config: Config, path: KeyPath, value: Any) -> Config:
+    """Return a copy of `config` in which `path`, a `(section, key)`, has `value`. The value is not checked."""
+    section, name = path
+    return replace(config, **{section: replace(getattr(config, section), **{name: value})})
+
+
+def changed_keys(before: Config, after: Config) -> list[KeyPath]:
+    """Return the keys whose values differ."""
+    return [path for path, setting in settings_of(Config).items() if setting.of(before) != setting.of(after)]
+
+
+def example_config() -> str:
+    """Return a configuration file that explains all keys."""
+    return example_text(
+        Config,
+        f"Configuration of helios-gateway. Environment variables such as {variable_name(('server', 'host'))} override "
+        "this file, and command line options override both. Check changes with `helios-gateway --config FILE "
+        "--check-config`. A running server reloads the file on SIGHUP.",
+    )

@@ -1,0 +1,169 @@
+"""The keys of the configuration, and their defaults. Those of [limits] and [tokens] are declared where they apply."""
+
+from typing import Annotated, Literal
+
+from msgspec import Meta, Struct, field
+
+from helios_desktop.core.model.observation import MAX_SLOWDOWN
+from helios_gateway.accounts.auth import TokenLifetimes
+from helios_gateway.admission.addresses import MAX_PORT
+from helios_gateway.admission.limits import Limits
+from helios_gateway.simulation.engine.simulation import MAX_NODES
+from helios_system.setting_info import setting_info
+
+LogLevel = Literal["debug", "info", "warning", "error"]
+LogFormat = Literal["text", "json"]
+KeyPath = tuple[str, ...]
+"""Section and key."""
+
+
+class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [server]."""
+
+    host: Annotated[
+        str, setting_info("Address to listen on", "Any address other than loopback requires accounts and TLS.")
+    ] = "127.0.0.1"
+    port: Annotated[int, Meta(ge=0, le=MAX_PORT), setting_info("First port", "0 selects a free one.")] = 8080
+    node: Annotated[
+        str,
+        setting_info(
+            "Node for clients that do not ask for one",
+            "By default node1, or the leader of a real cluster. With “all”, each simulated node has its own port.",
+        ),
+    ] = ""
+    behind_proxy: Annotated[
+        bool,
+        setting_info(
+            "A reverse proxy terminates TLS and sets X-Forwarded-For",
+            "Requires accounts. If false, requests that came through a proxy are rejected.",
+        ),
+    ] = False
+    allowed_origins: Annotated[
+        tuple[str, ...], setting_info("Origins whose pages can send requests, besides loopback", is_reloadable=True)
+    ] = ()
+    allowed_hosts: Annotated[
+        tuple[str, ...], setting_info("Host names of this server, besides localhost", is_reloadable=True)
+    ] = ()
+    drain_s: Annotated[
+        float,
+        Meta(gt=0, le=3600),
+        setting_info(
+            "How long clients can take to disconnect when the server stops", unit="seconds", is_reloadable=True
+        ),
+    ] = 5.0
+
+
+class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [cluster]."""
+
+    sources: Annotated[
+        tuple[str, ...],
+        setting_info(
+            "Real clusters", "Addresses such as https://node1:8443 or etcd://10.0.0.1:2379, or names of saved clusters."
+        ),
+    ] = ()
+    nats: Annotated[
+        str,
+        setting_info(
+            "Address of NATS JetStream",
+            "Such as nats://10.0.0.1:4222. Recorders that use it divide the clusters.",
+        ),
+    ] = ""
+    status_period_s: Annotated[
+        Annotated[int, Meta(ge=1, le=2)] | None,
+        setting_info(
+            "How often the status of each etcd member is read",
+            f"Its metrics are read half as often. By default 1. Overload extends it, up to {MAX_SLOWDOWN}.",
+            unit="seconds",
+            example="2",
+        ),
+    ] = None
+    nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of nodes of the simulated cluster")] = 3
+    seed: Annotated[
+        int | None,
+        setting_info("Random seed, for a reproducible cluster", "By default, a new one at each start.", example="1"),
+    ] = None
+    speed: Annotated[float, Meta(ge=1, le=50), setting_info("Simulated seconds per second")] = 1.0
+    random_faults: Annotated[bool, setting_info("Inject random faults into the simulated cluster")] = False
+
+
+class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [accounts]."""
+
+    file: Annotated[
+        str,
+        setting_info(
+            "Account file of `helios-gateway user`", "If empty, the one in the user's data directory.", is_path=True
+        ),
+    ] = ""
+
+
+class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [access]."""
+
+    readonly_may_watch: Annotated[
+        bool, setting_info("The roles user and readonly can open the WebSocket and read /admin", is_reloadable=True)
+    ] = False
+    metrics_token_file: Annotated[
+        str,
+        setting_info(
+            "File with a fixed token that opens only /metrics",
+            "If empty, systemd's credential metrics-token is used, if there is one.",
+            is_path=True,
+            is_reloadable=True,
+        ),
+    ] = ""
+
+
+class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [tls]."""
+
+    certificate: Annotated[
+        str, setting_info("PEM file with the certificate and its intermediates", is_path=True, is_reloadable=True)
+    ] = ""
+    key: Annotated[
+        str,
+        setting_info(
+            "PEM file with the unencrypted private key, readable only by its owner", is_path=True, is_reloadable=True
+        ),
+    ] = ""
+
+
+class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [log]."""
+
+    level: Annotated[LogLevel, setting_info("Level", "“info” has one line per request.", is_reloadable=True)] = (
+        "warning"
+    )
+    format: Annotated[LogFormat, setting_info("Format", "“json” has one object per line.", is_reloadable=True)] = "text"
+
+
+class WebSocketSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The section [websocket]."""
+
+    deflate: Annotated[bool, setting_info("Has no effect any more: messages are not compressed")] = False
+
+
+class Config(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The whole configuration. By default, it serves the demo on loopback."""
+
+    server: Annotated[ServerSettings, setting_info("Server", "Address, port, and who can connect.")] = ServerSettings()
+    cluster: Annotated[ClusterSettings, setting_info("Cluster", "Real clusters, or a simulated one.")] = (
+        ClusterSettings()
+    )
+    accounts: AccountSettings = AccountSettings()
+    access: AccessSettings = AccessSettings()
+    tokens: Annotated[TokenLifetimes, setting_info("Tokens", "Lifetimes in seconds.")] = TokenLifetimes()
+    limits: Annotated[
+        Limits,
+        setting_info(
+            "Limits",
+            "Periods and limits. Keys that end in _s are in seconds, and those that end in _per_s per second. "
+            "The defaults for connections and sockets follow from the limit of open files.",
+        ),
+    ] = field(default_factory=Limits)
+    tls: Annotated[
+        TlsSettings, setting_info("TLS", "Changed files are loaded automatically. Without them, HTTP is unencrypted.")
+    ] = TlsSettings()
+    log: Annotated[LogSettings, setting_info("Log", "The log on standard error.")] = LogSettings()
+    websocket: WebSocketSettings = WebSocketSettings()

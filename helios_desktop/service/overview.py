@@ -1,0 +1,285 @@
+"""What the web page of `helios-gateway` shows about a cluster: the headline, the members and the incidents."""
+
+import asyncio
+import random
+import time
+from collections.abc import Callable, Iterable, Sequence
+from datetime import UTC
+from functools import partial
+from pathlib import Path
+from typing import Any, Final
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.incidents import advice
+from helios_desktop.core.cluster.incidents.rows import END_UNKNOWN, IncidentRow, incident_rows, open_rows
+from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.formatting import age_text, time_text
+from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.demo.observer import SimulationObserver
+from helios_desktop.service.config.schema import ClusterSettings
+from helios_gateway.backend import Extras, Stream, StreamMessage
+from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS, Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.names import name_order
+from helios_protocol.timestamps import EpochNs, timestamp_or_none
+from helios_system.tasks import Tasks
+
+MAX_INCIDENTS: Final = 50
+_WATCH_PERIOD_S: Final = 1.0
+_PROTOCOL: Final = "helios-overview"
+
+
+_Key = tuple[str, int]
+_Steps = list[dict[str, str]]
+
+
+class Overview:
+    """Describes one cluster for the web page. It keeps the latest incidents, which `add` updates.
+
+    Args:
+        name: The cluster's name.
+        environment: The label of the cluster's environment, such as "DEMO".
+        rows: The incidents that are already known.
+
+    Attributes:
+        unread: A journal with incidents that may be missing here, or None. The caller sets it. It is read in the
+            background at the next `rows` or `describe`, so only when a page is open.
+    """
+
+    def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:
+        self.unread: Path | None = None
+        self._name = name
+        self._environment = environment
+        self._rows: dict[_Key, IncidentRow] = {}
+        self._tasks = Tasks()
+        self._is_reading = False
+        self._past_steps: dict[_Key, _Steps] = {}
+        self._past_steps_basis: object = None
+        self._merge(rows)
+
+    def add(self, events: Iterable[Event]) -> None:
+        """Apply the events that are about incidents, as they are recorded."""
+        if rows := incident_rows(events):
+            self._merge(rows)
+
+    async def close(self) -> None:
+        """Stop reading the journal."""
+        await self._tasks.close()
+
+    def rows(self) -> tuple[list[IncidentRow], bool]:
+        """Return the recorded incidents, the latest first, and whether older ones are still being read."""
+        if self.unread is not None and not self._is_reading:
+            self._tasks.start(self._read(self.unread), "reading incidents")
+            self.unread, self._is_reading = None, True
+        return list(self._rows.values()), self._is_reading
+
+    def describe(self, state: ClusterState, now_ns: EpochNs) -> dict[str, Any]:
+        """Return the web page's data as a JSON object.
+
+        Args:
+            state: The cluster's current state.
+            now_ns: The current time, for the health and for ages.
+
+        Returns:
+            An object with `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`,
+            `members`, `incidents` (at most `MAX_INCIDENTS`: open before closed, the latest first), `advice` (the steps
+            for each of `incidents`) and `is_reading` (True while older incidents can be missing).
+        """
+        rows, is_reading = self.rows()
+        health = assess(state, now_ns)
+        members = sorted(health.members.values(), key=lambda member: name_order(member.id))
+        lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
+        current = _latest_first(lasting.values())[:MAX_INCIDENTS]
+        past = [row for row in rows if row.incident.key not in lasting][: MAX_INCIDENTS - len(current)]
+        since_ns = health.since_ns
+        return {
+            "cluster": self._name,
+            "environment": "DEMO" if state.is_simulated else self._environment,
+            "health": health.level.value,
+            "writes": health.writes.value,
+            "headline": health.headline,
+            "detail": health.detail,
+            "since": timestamp_or_none(since_ns),
+            "age": "" if since_ns is None else age_text(now_ns - since_ns),
+            "members": [
+                {
+                    "id": member.id,
+                    "role": member.role.value,
+                    "reachability": member.reachability.value,
+                    "label": member.label,
+                    "term": None if (node := state.nodes.get(member.id)) is None else node.term,
+                    "lag": None if node is None or (node.lag or 0) < HIGH_LAG else node.lag,
+                }
+                for member in members
+            ],
+            "incidents": [_describe_incident(row) for row in current + past],
+            "advice": [*(_steps(row, state) for row in current), *self._advise(past, state)],
+            "is_reading": is_reading,
+        }
+
+    async def _read(self, journal: Path) -> None:
+        try:
+            rows = await in_thread(partial(read_incident_rows, journal))
+            # The latest events may not be written yet.
+            known = {key: row.last_ns for key, row in self._rows.items()}
+            self._merge(row for row in rows if row.last_ns > known.get(row.incident.key, -1))
+        finally:
+            self._is_reading = False
+
+    def _merge(self, rows: Iterable[IncidentRow]) -> None:
+        merged = self._rows | {row.incident.key: row for row in rows}
+        self._rows = {row.incident.key: row for row in _latest_first(merged.values())[:MAX_INCIDENTS]}
+        self._past_steps = {}
+
+    def _advise(self, past: list[IncidentRow], state: ClusterState) -> list[_Steps]:
+        """Return the steps for past incidents. They are computed again if the members or their capabilities change."""
+        basis = state.members, [observer.capabilities for observer in state.observers.values()]
+        if basis != self._past_steps_basis:
+            self._past_steps, self._past_steps_basis = {}, basis
+        for row in past:
+            if row.incident.key not in self._past_steps:
+                self._past_steps[row.incident.key] = _steps(row, state)
+        return [self._past_steps[row.incident.key] for row in past]
+
+
+def _latest_first(rows: Iterable[IncidentRow]) -> list[IncidentRow]:
+    return sorted(rows, key=lambda row: -row.incident.since_ns)
+
+
+def _describe_incident(row: IncidentRow) -> dict[str, Any]:
+    incident = row.incident
+    return {
+        "id": incident.record()["id"],
+        "since": timestamp_or_none(incident.since_ns),
+        "until": timestamp_or_none(incident.until_ns),
+        "is_open": row.is_open,
+        "lasted": END_UNKNOWN if row.state == END_UNKNOWN else row.duration,
+        "severity": row.severity.name.lower(),
+        "text": row.sentence,
+    }
+
+
+def _steps(row: IncidentRow, state: ClusterState) -> _Steps:
+    incident = row.incident
+    over_ns = incident.over_ns or (None if row.is_open else row.last_ns)
+    steps = [
+        *(advice.quorum_steps(state) if over_ns is None and incident.outage else ()),
+        *advice.steps(incident, state, lambda at_ns: time_text(at_ns, UTC, with_zone=True), over_ns),
+    ]
+    return [step._asdict() for step in steps]
+
+
+class OverviewStream(Stream):
+    """The WebSocket stream that sends `overview` messages to the gateway's web page.
+
+    Args:
+        describe: Returns a new result of `Overview.describe` for each message; None if there is no data yet.
+    """
+
+    needs_live_data = False
+
+    def __init__(self, describe: Callable[[], dict[str, Any] | None]) -> None:
+        self._describe = describe
+        self._advice: object = None
+        """The advice that all open pages have."""
+
+    def __str__(self) -> str:
+        return "the web page"
+
+    def choose_protocol(self, offered: Sequence[str]) -> str:
+        """Return the web page's WebSocket subprotocol if the client has offered it, otherwise ""."""
+        return _PROTOCOL if _PROTOCOL in offered else ""
+
+    def first_message(self) -> StreamMessage:
+        """Return an `overview` message for a new client, with the whole result of `describe` (which can be None)."""
+        self._advice = None
+        return StreamMessage(self, "overview", self._describe())
+
+    def periodic_message(self) -> StreamMessage:
+        """Return an `overview` message for all clients. `advice` is left out if they already have it.
+
+        There is a message even if nothing has changed, or a calm cluster would look like a silent gateway.
+        """
+        overview = self._describe()
+        if overview is not None:
+            # The advice is most of the message, and rarely changes.
+            before, self._advice = self._advice, overview["advice"]
+            if before == self._advice:
+                del overview["advice"]
+        return StreamMessage(self, "overview", overview)
+
+
+class WatchedSimulation(SimulatedCluster):
+    """A `SimulatedCluster` that also monitors itself to compute the web page's data, while `run` runs.
+
+    Args:
+        simulation: The simulation to advance and serve.
+        now_ns: Returns the wall-clock time.
+        speed: Simulated seconds per second.
+        description: One line that is printed at the start, such as "a simulated cluster of 3 nodes".
+    """
+
+    def __init__(
+        self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float = 1.0, description: str = ""
+    ) -> None:
+        super().__init__(simulation, now_ns=now_ns, speed=speed, description=description)
+        self.extras = Extras(streams=[OverviewStream(self.overview)])
+        self._monitor: _SimulationMonitor | None = None
+
+    async def run(self) -> None:
+        """Advance and monitor the simulation until cancelled.
+
+        The overview is updated even without clients, so that a web page opened later shows earlier incidents.
+        """
+        async with asyncio.TaskGroup() as group:
+            group.create_task(super().run())
+            while True:
+                await asyncio.sleep(_WATCH_PERIOD_S)
+                self.overview()
+
+    def overview(self) -> dict[str, Any]:
+        """Return the web page's current data, in the format of `Overview.describe`.
+
+        The keys are `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`, `members`,
+        `incidents`, `advice` and `is_reading`.
+        """
+        if self._monitor is None:
+            self._monitor = _SimulationMonitor(self)
+        return self._monitor.describe()
+
+
+class _SimulationMonitor:
+    """Computes the state of a simulated cluster from the messages that its nodes would send to a client."""
+
+    def __init__(self, cluster: SimulatedCluster) -> None:
+        self._cluster = cluster
+        self._overview = Overview("Demo", "DEMO")
+        self._observer = SimulationObserver(cluster, time.time_ns, self._fold)
+        self._state = ClusterState(now_ns=time.time_ns())
+
+    def describe(self) -> dict[str, Any]:
+        """Return the page's data. Every node reports its status first."""
+        now_ns = time.time_ns()
+        for node in self._cluster.members():
+            self._observer.send_status(node)
+        self._fold(tick(now_ns))
+        return self._overview.describe(self._state, now_ns)
+
+    def _fold(self, observation: Observation) -> None:
+        self._state, events = fold(self._state, observation)
+        self._overview.add(events)
+
+
+def simulate(settings: ClusterSettings) -> WatchedSimulation:
+    """Create a simulated cluster from the section [cluster], led by node1. Call its `run` to advance it."""
+    seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
+    # The port serves node1, and only a leader has latencies to show.
+    simulation = Simulation(
+        seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1", settings=DEMO_SETTINGS
+    )
+    description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
+    return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)

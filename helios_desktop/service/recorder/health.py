@@ -1,0 +1,67 @@
+"""The health of a recorder, for `/readyz`, `/metrics`, systemd and the heartbeat."""
+
+from collections.abc import Container, Iterable, Mapping
+from functools import partial
+from typing import TYPE_CHECKING
+
+from helios_desktop.service.recorder.observed_cluster import ObservedCluster, Watching
+from helios_desktop.service.recorder.overload import OVERLOADED, SLOWED, Overload
+from helios_desktop.service.recorder.readiness import Check
+from helios_gateway.backend import Notice
+from helios_gateway.http.health import GatewayHealth
+
+if TYPE_CHECKING:
+    from prometheus_client.core import Metric
+
+
+class RecorderHealth(GatewayHealth):
+    """Decides whether a recorder is ready: it observes, records and delivers alerts for every cluster.
+
+    The recorder can be ready even if all nodes of a cluster are down.
+
+    Args:
+        clusters: The served clusters by name. The constructor starts to listen to their notices.
+        overload: Reports whether the recorder is overloaded.
+    """
+
+    def __init__(self, clusters: Mapping[str, ObservedCluster], overload: Overload) -> None:
+        super().__init__(clusters)
+        self._clusters = clusters
+        self._overload = overload
+        for name, cluster in clusters.items():
+            cluster.listen(partial(self._on_notice, name))
+
+    def report(self, excluded: Container[str] = (), has_details: bool = True, /) -> tuple[bool, list[str]]:
+        """Return whether the recorder is ready, and one line per problem.
+
+        Args:
+            excluded: The values of `Check` to ignore.
+            has_details: False leaves out names and reasons, which can contain addresses.
+        """
+        if self._overload.problem == OVERLOADED and Check.OBSERVING not in excluded:
+            return False, [OVERLOADED]  # it explains the other problems
+        if reason := self._why_not_serving():
+            return False, [reason]
+        watched = ((name, self._clusters[name].readiness()) for name in self._watched)
+        problems = {name: readiness.problems for name, readiness in watched if readiness.checks}
+        is_ready, lines = True, []
+        for check in Check:
+            failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]
+            if failed and check not in excluded:
+                is_ready &= not check.is_required
+                lines += failed if has_details else [f"Not {check}: {len(failed)} of {len(problems)} clusters"]
+        return is_ready, [*lines, SLOWED] if self._overload.problem == SLOWED else lines
+
+    def metrics(self) -> Iterable["Metric"]:
+        """Return the Prometheus gauges about each cluster's health and checks; see `verdict_metrics`."""
+        from helios_desktop.service.recorder.verdicts import verdict_metrics  # noqa: PLC0415 - slow, and rarely needed
+
+        return verdict_metrics({name: cluster.readiness() for name, cluster in self._clusters.items()})
+
+    def _on_notice(self, name: str, notice: Notice) -> None:
+        # The checks of each second leave out the clusters of other recorders, of which there can be thousands.
+        match notice:
+            case Watching(is_watched=True):
+                self._watched[name] = self._clusters[name]
+            case Watching():
+                self._watched.pop(name, None)

@@ -1,0 +1,213 @@
+"""The client of nats-py, with fixes. This uses private names, so its version has an upper bound."""
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from nats.aio.client import Client
+from nats.aio.msg import Msg
+from nats.errors import Error as NatsError
+from nats.js.client import JetStreamContext
+from nats.js.errors import APIError
+
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.system.certificates import system_context
+from helios_desktop.service.recorder.nats.access import NatsAccess
+
+if TYPE_CHECKING:
+    from nats.aio.transport import TcpTransport
+
+REQUEST_S: Final = 2.0
+RETRY_S: Final = 0.2
+MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
+"""nats-py does not check what it receives."""
+
+
+class PlainTextError(NatsError):
+    """The NATS password or token was not sent, because the connection to another machine has no TLS."""
+
+
+class NatsClient(Client):
+    """A client whose requests can be cancelled, and that reconnects after any error.
+
+    It sends a password or token only over TLS or to this machine, unless `allows_plain_text`.
+    """
+
+    def __init__(self, *, allows_plain_text: bool) -> None:
+        super().__init__()
+        self._allows_plain_text = allows_plain_text
+
+    @property
+    def ssl_context(self) -> ssl.SSLContext:
+        """The context for a server that uses TLS."""
+        return system_context()
+
+    def _connect_command(self) -> bytes:
+        """Return the login for the present connection, which can be to a server that another one has announced."""
+        has_secret = self.options["password"] or self.options["token"]
+        if has_secret and not (self._transport_encrypted or self._allows_plain_text):
+            writer = cast("TcpTransport", self._transport)._io_writer
+            host, port, *_rest = (writer and writer.get_extra_info("peername")) or ("", 0)
+            if not Address("http", host, port).is_loopback:
+                raise PlainTextError(f"the password or token is not sent to {host} unencrypted")
+        return super()._connect_command()
+
+    async def _process_err(self, err_msg: str) -> None:
+        """Handle an error that the server reported. After most of them, nats-py would stay disconnected for good."""
+        if "permissions violation" in err_msg:  # the connection stays open
+            await super()._process_err(err_msg)
+        else:
+            error = NatsError(f"nats: {err_msg}")
+            await self._error_cb(error)
+            await self._process_op_err(error)
+
+    async def _attempt_reconnect(self) -> None:
+        self.abort()  # nats-py would wait until the failed server has read all data, and has ended TLS
+        await super()._attempt_reconnect()
+
+    async def _process_connect_init(self) -> None:
+        try:
+            await super()._process_connect_init()
+        except OSError:  # a refused certificate is also a ValueError
+            raise
+        except MALFORMED:  # nats-py would stop reconnecting
+            raise NatsError("nats: invalid greeting") from None
+
+    def abort(self) -> None:
+        """Close the socket. `close` leaves it open if the server does not read."""
+        if self._transport is not None and (writer := cast("TcpTransport", self._transport)._io_writer):
+            writer.transport.abort()
+
+    async def request(
+        self,
+        subject: str,
+        payload: bytes = b"",
+        timeout: float = 0.5,  # noqa: ASYNC109 - as in the base class
+        old_style: bool = False,
+        headers: dict[str, Any] | None = None,
+    ) -> Msg:
+        """Call nats-py's `Client.request`, with the same arguments and errors, but never lose a cancellation.
+
+        Publishes `payload` on the NATS `subject`, and waits up to `timeout` seconds for the first reply.
+        """
+        with cancellable():
+            return await super().request(subject, payload, timeout, old_style, headers)
+
+
+@contextlib.contextmanager
+def cancellable() -> Iterator[None]:
+    """Raise `CancelledError` at the end of the block if this task was cancelled within it.
+
+    Before Python 3.12, `asyncio.wait_for` forgets that if the result arrives at the same time, and nats-py uses it.
+    """
+    task = asyncio.current_task()
+    before = 0 if task is None else task.cancelling()
+    try:
+        yield
+    finally:
+        if task is not None and task.cancelling() > before:
+            raise asyncio.CancelledError
+
+
+class NatsConnection:
+    """A connection to NATS that reconnects by itself, and knows why it fails.
+
+    Args:
+        access: The servers and the login.
+        allows_plain_text: Whether a password or token can be sent to another machine without TLS.
+
+    Attributes:
+        client: The current client, which `open` can replace.
+        error: The last failure, or None. The caller resets it after a success.
+    """
+
+    def __init__(self, access: NatsAccess, *, allows_plain_text: bool) -> None:
+        self.access = access
+        self._allows_plain_text = allows_plain_text
+        self.client = NatsClient(allows_plain_text=allows_plain_text)
+        self.error: Exception | None = None
+
+    def connected(self) -> NatsClient:
+        """Return the NATS client, after checking that it is connected.
+
+        Raises:
+            ConnectionResetError: The client is disconnected, and would send messages late, after reconnecting.
+        """
+        if not self.client.is_connected:
+            raise ConnectionResetError("not connected")
+        return self.client
+
+    def jetstream(self) -> JetStreamContext:
+        """Return a JetStream context whose requests time out after `REQUEST_S`. Raises OSError while disconnected."""
+        return self.connected().jetstream(timeout=REQUEST_S)
+
+    async def open(self) -> None:
+        """Close any previous client, and wait until a new client is connected to NATS. There is no overall timeout.
+
+        Failed attempts to reach a server are stored in `error` and retried; success resets `error`. Errors that nats-py
+        does not retry are raised.
+        """
+        if self.client.options:
+            await self.close()
+            self.client = NatsClient(allows_plain_text=self._allows_plain_text)
+        with cancellable():
+            await self.client.connect(
+                list(self.access.servers),
+                name="helios-gateway",
+                error_cb=self.on_error,
+                max_reconnect_attempts=-1,
+                reconnect_time_wait=RETRY_S,  # type: ignore[arg-type]  # nats-py also accepts a float
+                # A server that hangs is left for another one before the other recorders miss this one.
+                ping_interval=0.6,  # type: ignore[arg-type]  # nats-py also accepts a float
+                connect_timeout=1,
+                user=self.access.user or None,
+                password=self.access.password or None,
+                token=self.access.token or None,
+            )
+        self.error = None
+
+    async def close(self) -> None:
+        """Disconnect from NATS. If that fails or takes over `REQUEST_S`, abort the socket instead of raising."""
+        try:
+            async with asyncio.timeout(REQUEST_S):
+                with cancellable():
+                    await self.client.close()
+        except (NatsError, OSError):
+            self.client.abort()
+
+    async def on_error(self, error: Exception) -> None:
+        """Store a failure in `error`. A timeout or a reset does not replace an earlier failure, which says more."""
+        task = asyncio.current_task()
+        if task is not None and task.cancelling():
+            raise asyncio.CancelledError  # `connect` can forget that (see `cancellable`), and would try again forever
+        if self.error is None or not isinstance(error, ConnectionResetError | TimeoutError):
+            self.error = error
+
+    def explain(self, error: Exception, *, is_alone: bool = True) -> str:
+        """Return sentences for the user with the state, the cause and the next step, without password or token.
+
+        Args:
+            error: Why NATS cannot be used.
+            is_alone: True says that the recorder runs standalone. False says only that it cannot store alerts and
+                recordings, for a failure of JetStream alone.
+        """
+        reason = Redactor(self.access.password, self.access.token).detail(error_text(error))
+        if isinstance(error, PlainTextError):
+            advice = "Use tls://, or set allows_plain_text = true for each cluster in profiles.toml."
+        elif "authorization" in reason.lower():
+            advice = "Check the user in the address, and the credential nats.password or nats.token."
+        else:
+            advice = "Check that nats-server is running with JetStream, and has space."
+        state = "is running standalone, without" if is_alone else "cannot store alerts and recordings in"
+        servers = ", ".join(self.access.servers)
+        return f"This recorder {state} NATS at {servers} ({reason}). {advice} It rejoins automatically."
+
+
+def error_text(error: Exception) -> str:
+    """Return the text of an error, or its name if it has none, such as a timeout."""
+    if isinstance(error, APIError):
+        return error.description or "JetStream does not respond"
+    return str(error) or type(error).__name__

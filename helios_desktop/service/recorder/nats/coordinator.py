@@ -1,0 +1,291 @@
+"""Divides the clusters among the recorders that are alive, over one connection to NATS.
+
+Each recorder renews its key once per second, and forgets a recorder whose key it has not seen for `EXPIRY_S`. So the
+loss of NATS needs no handling: all others expire, and this recorder watches everything.
+
+Keys are followed by subscribing to their subjects, not with a JetStream consumer. A subscription continues while the
+servers of NATS elect a leader, which takes longer than a cluster can stay unwatched.
+"""
+
+import asyncio
+import hashlib
+import logging
+import math
+import socket
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+from nats.aio.msg import Msg
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.client import NatsConnection
+from helios_desktop.service.recorder.nats.division import Presence, should_watch, watchers
+from helios_desktop.service.recorder.nats.recordings import SharedRecordings
+from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
+from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, shared_name, unpack
+from helios_desktop.service.recorder.observed_cluster import read_alert_settings
+from helios_system.tasks import Tasks, keep_running, run_until_first_end
+
+RENEWAL_S: Final = 1.0
+EXPIRY_S: Final = 5.0
+_ELECTION_S: Final = 15.0
+"""If JetStream stores nothing for longer, the cause is not a change of its leader."""
+_LISTENING_STEPS: Final = 25
+"""How long to wait for the others at the start. Steps are counted, so that a busy start does not use up the time."""
+_KEY_TTL_S: Final = 60.0
+_STOP_S: Final = 3.0
+_MAX_RECORDERS: Final = 2_000
+_decoder: Final = msgspec.json.Decoder(Presence)
+
+_log = logging.getLogger(__name__)
+
+
+class Peers:
+    """Tracks which other recorders are alive.
+
+    Pass each presence from NATS to `renew`, and call `expire` every `RENEWAL_S`.
+
+    Attributes:
+        live: What each recorder has published, by the recorder's name.
+        changed: The clusters whose watchers have changed. The caller clears the set.
+    """
+
+    def __init__(self) -> None:
+        self.live: dict[str, Presence] = {}
+        self.changed: set[str] = set()
+        self._seen: dict[str, tuple[bytes, float]] = {}
+        self._checked_s = math.inf
+
+    def renew(self, name: str, data: bytes, now_s: float) -> None:
+        """Update `live` and `changed` with the presence that another recorder has published in NATS.
+
+        Args:
+            name: The recorder's name.
+            data: Its packed `Presence`. An empty or damaged value removes the recorder from `live`.
+            now_s: When the value was received, by the monotonic clock of this process.
+        """
+        if name not in self._seen or self._seen[name][0] != data:
+            before = self.live.pop(name).watched if self._seen.pop(name, None) else {}
+            with suppress(SharingError):
+                if len(self.live) < _MAX_RECORDERS:
+                    self.live[name] = unpack(data, _decoder, "the key of a recorder")
+            after = self.live[name].watched if name in self.live else {}
+            self.changed.update(cluster for cluster, _standing in before.items() ^ after.items())
+        if name in self.live:
+            self._seen[name] = data, now_s
+
+    def expire(self, now_s: float) -> None:
+        """Remove from `live` the recorders that have not renewed their key for `EXPIRY_S`, and update `changed`.
+
+        Call this every `RENEWAL_S`. Time beyond two such periods between calls is a stall of this process, and does not
+        count against the other recorders. `now_s` is the current monotonic time, as in `renew`.
+        """
+        stalled_s, self._checked_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S), now_s
+        for name, (data, seen_s) in tuple(self._seen.items()):
+            is_alive = now_s - seen_s - stalled_s < EXPIRY_S
+            self.renew(name, data if is_alive else b"", min(now_s, seen_s + stalled_s))
+
+
+class Coordinator:
+    """Agrees with other recorder processes, through NATS, on which recorder monitors which clusters.
+
+    Create one coordinator per process, and serve its `clusters`. Running any of these clusters starts `run`,
+    which connects to NATS and monitors the clusters assigned to this recorder. If NATS is unavailable, this
+    recorder monitors all clusters.
+
+    Args:
+        access: The servers of NATS and the login.
+        configs: All clusters that this recorder can watch.
+        settings: The file with the alert settings and the retention limits.
+        address: The `HOST:PORT` on which this recorder listens. It is only used to make `name` unique.
+
+    Attributes:
+        name: This recorder's name in NATS.
+        clusters: A `SharedCluster` per configuration, keyed by `shared_name(config.name)`, in the order of `configs`.
+        problem: Why NATS cannot be used, and what to do; "" if it can be used. The text contains addresses.
+        is_starting: Whether the other recorders are still unknown.
+    """
+
+    def __init__(self, access: NatsAccess, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
+        """Create the clusters. Nothing connects to NATS until `run` is called."""
+        self.name = shared_name(f"{socket.gethostname()}-{_digest((address, str(journal_folder())))}")
+        self.problem, self.is_starting = "", True
+        self._nats = NatsConnection(access, allows_plain_text=all(config.allows_plain_text for config in configs))
+        self._recorders = Bucket(self._nats, "helios_recorders", _KEY_TTL_S)
+        self.alerts = Bucket(self._nats, "helios_alerts")
+        self.recordings = SharedRecordings(self._nats)
+        self.clusters = {shared_name(config.name): SharedCluster(config, settings, self) for config in configs}
+        self.active: set[SharedCluster] = set()
+        """The clusters that are watched here, also those that only clients need."""
+        self.tasks = Tasks()
+        self._settings = settings
+        self._own = Presence(_digest(self.clusters), {})
+        self._peers = Peers()
+        self._configurations: dict[str, str] = {}
+        self._is_running = False
+        self._echo_s = self._stored_s = math.inf
+
+    async def run(self) -> None:
+        """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
+        if self._is_running:
+            return
+        self._is_running = True
+        settings = read_alert_settings(self._settings)
+        for cluster in self.clusters.values():
+            cluster.use_alert_settings(*settings)
+            cluster.resume()
+        self._echo_s = self._stored_s = time.monotonic()
+        try:
+            await run_until_first_end(
+                self._keep_divided(),
+                keep_running(self._stay_connected, "the connection to NATS"),
+                keep_running(self.recordings.run, "storing recordings in NATS"),
+            )
+        finally:
+            await self._leave()
+
+    def other_watchers(self, cluster: str) -> list[str]:
+        """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
+        return watchers(cluster, self._peers.live)
+
+    async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
+        """Send a request to another recorder, and return its response. Raises one of `FAILURES`.
+
+        Args:
+            recorder: A name from `other_watchers`.
+            subject: "overview" returns the result of `pack_overview`. "recording" makes the recorder store its latest
+                recording in NATS, and has an empty response.
+            cluster: The cluster's name in NATS, from `shared_name`.
+            timeout_s: How long to wait for the response.
+        """
+        return (await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)).data
+
+    async def _keep_divided(self) -> None:
+        for _step in range(_LISTENING_STEPS):
+            await asyncio.sleep(RENEWAL_S / 10)
+        self.is_starting = False
+        for cluster in set(self.clusters.values()) - self.active:
+            cluster.forget()
+        while True:
+            self._peers.expire(time.monotonic())
+            self._divide()
+            self._check_nats(time.monotonic())
+            await asyncio.sleep(RENEWAL_S / 2)
+
+    def _divide(self) -> None:
+        """Decide again about the clusters for which something has changed."""
+        watched = {cluster.key: cluster.standing() for cluster in self.active if cluster.is_mine}
+        changed, self._peers.changed = self._peers.changed, set()
+        changed.update(key for key, _standing in watched.items() ^ self._own.watched.items())
+        self._own = Presence(self._own.configuration, watched)
+        live = self._peers.live | {self.name: self._own}
+        configurations = {name: presence.configuration for name, presence in live.items()}
+        if configurations != self._configurations:
+            _log.info("recorders that divide the clusters: %d", len(live))
+            self._configurations, changed = configurations, set(self.clusters)
+        for key in changed & self.clusters.keys():
+            cluster = self.clusters[key]
+            cluster.is_assigned = should_watch(self.name, key, live)
+            cluster.has_lease = key in watched and watchers(key, live)[0] == self.name
+            if cluster.is_assigned:
+                self.active.add(cluster)
+        self.active = {cluster for cluster in self.active if cluster.reconcile()}
+
+    def _check_nats(self, now_s: float) -> None:
+        is_alone = now_s - self._echo_s > EXPIRY_S and not self._peers.live
+        problem = ""
+        if self._nats.error is not None and (is_alone or now_s - self._stored_s > _ELECTION_S):
+            problem = self._nats.explain(self._nats.error, is_alone=is_alone)
+        if bool(problem) != bool(self.problem):
+            _log.warning("%s", problem or "NATS is available again")
+        self.problem = problem
+
+    async def _stay_connected(self) -> None:
+        while True:
+            await self._nats.open()
+            client = self._nats.client
+            await client.subscribe(self._recorders.subjects, cb=self._on_presence)
+            await client.subscribe(self.alerts.subjects, cb=self._on_alerts)
+            await client.subscribe(f"helios.{self.name}.overview.*", cb=self._send_overview)
+            await client.subscribe(f"helios.{self.name}.recording.*", cb=self._store_recording)
+            await run_until_first_end(self._keep_renewed(), self._keep_buckets())
+
+    async def _keep_renewed(self) -> None:
+        revision, connection = 0, None
+        while not self._nats.client.is_closed:
+            began_s = time.monotonic()
+            try:
+                before, revision = revision, await self._recorders.put(self.name, pack(self._own), RENEWAL_S)
+                if not 0 < before < revision:  # the first time, or NATS has lost its data
+                    for cluster in self.clusters.values():
+                        self.recordings.add_last_day(cluster.key, cluster.journal)
+            except FAILURES as error:
+                connection = None
+                await self._nats.on_error(error)
+            else:
+                self._stored_s, self._nats.error = time.monotonic(), None
+                if connection != (connection := self._nats.client.stats["reconnects"]):
+                    for cluster in self.active:
+                        cluster.shared_alerts.invalidate()
+            await asyncio.sleep(began_s + RENEWAL_S - time.monotonic())
+
+    async def _keep_buckets(self) -> None:
+        """Create what is missing. That can take seconds, so it must not delay a renewal."""
+        while True:
+            try:
+                for bucket in (self.alerts, self._recorders):
+                    await bucket.repair()
+            except FAILURES as error:
+                await self._nats.on_error(error)
+            await asyncio.sleep(RENEWAL_S)
+
+    async def _on_presence(self, message: Msg) -> None:
+        if _key_of(message) == self.name:
+            self._echo_s = time.monotonic()
+        else:
+            self._peers.renew(_key_of(message), message.data, time.monotonic())
+
+    async def _on_alerts(self, message: Msg) -> None:
+        if cluster := self.clusters.get(_key_of(message)):
+            cluster.shared_alerts.receive(message.data)
+
+    async def _send_overview(self, message: Msg) -> None:
+        if (cluster := self._requested(message)) and cluster.is_mine:
+            with suppress(*FAILURES):  # if it is too large for NATS, the other recorder watches the cluster itself
+                await self._nats.client.publish(message.reply, cluster.shared_overview())
+
+    async def _store_recording(self, message: Msg) -> None:
+        if cluster := self._requested(message):
+            await cluster.store_recording()
+            await self._nats.client.publish(message.reply)
+
+    def _requested(self, message: Msg) -> SharedCluster | None:
+        # Another reply subject would make this recorder write to a key, or to the API of JetStream.
+        return self.clusters.get(_key_of(message)) if message.reply.startswith("_INBOX.") else None
+
+    async def _leave(self) -> None:
+        """Let the others take over at once, and give them what only this recorder has."""
+        mine = [cluster for cluster in self.active if cluster.is_mine]
+        try:
+            await self.tasks.close()
+            with suppress(*FAILURES):
+                async with asyncio.timeout(_STOP_S):
+                    await self._recorders.delete(self.name)
+                    for cluster in mine:
+                        await cluster.store_recording()
+        finally:
+            await self._nats.close()
+
+
+def _key_of(message: Msg) -> str:
+    return message.subject.rpartition(".")[2]
+
+
+def _digest(texts: Iterable[str]) -> str:
+    return hashlib.sha256(msgspec.json.encode(sorted(texts))).hexdigest()[:12]

@@ -1,0 +1,310 @@
+"""Keeps recordings in the object store of NATS: one per cluster and hour, to which each watcher adds its part."""
+
+import asyncio
+import hashlib
+import logging
+import random
+import tempfile
+import time
+from base64 import urlsafe_b64encode
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from datetime import UTC, datetime
+from functools import partial
+from http import HTTPStatus
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from nats.js.api import ObjectInfo, ObjectStoreConfig
+from nats.js.errors import BadObjectMetaError, NotFoundError
+
+from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
+from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.recordings.saving import concatenate, save
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.service.recorder.nats.client import MALFORMED, NatsConnection
+from helios_desktop.service.recorder.nats.storage import FAILURES
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import error_name
+
+BUCKET: Final = "helios_recordings"
+HOUR_NS: Final = 3600 * NS
+KEPT_S: Final = 90 * 86_400.0
+_TRANSFER_S: Final = 60.0
+_HOURS: Final = 24
+"""How many past hours a gateway uploads if they are missing."""
+_MAX_BYTES: Final = 256 * 1024 * 1024
+_PERIOD_S: Final = 20.0
+_SLACK_NS: Final = 3 * NS
+"""A monitor records a tick per second, so a longer pause is a gap."""
+_SLOT_NS: Final = 10 * NS
+"""A cluster that can be reached sends something in each period of this length."""
+_DAMAGE: Final = (BadObjectMetaError, *MALFORMED)
+
+_log = logging.getLogger(__name__)
+
+
+class _Span(NamedTuple):
+    """A file has recorded [since_ns, until_ns) without a gap. In `data_slots`, the cluster sent data."""
+
+    path: Path
+    since_ns: int
+    until_ns: int
+    data_slots: set[int]
+
+
+class SharedRecordings:
+    """Stores the recordings of all clusters in NATS, as one object per cluster and hour. Keep `run` running.
+
+    In all methods, `cluster` is a result of `shared_name`, and hours are counted from the epoch.
+    """
+
+    def __init__(self, connection: NatsConnection) -> None:
+        self._nats = connection
+        self._watched: dict[str, Path] = {}
+        self._pending: set[tuple[int, str, Path]] = set()
+        """An hour stays here until it was read back, because two recorders can write it at the same time."""
+
+    @contextmanager
+    def storing(self, cluster: str, journal: Path) -> Iterator[None]:
+        """Let `run` upload each hour of the journal that ends within the `with` block, and the last part afterwards.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster.
+        """
+        self._watched[cluster] = journal
+        try:
+            yield
+        finally:
+            del self._watched[cluster]
+            self._add(cluster, journal, 1)
+
+    def add_last_day(self, cluster: str, journal: Path) -> None:
+        """Queue the last day of a journal, so that `run` uploads the parts that NATS lacks.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster. Nothing happens if the file is missing.
+        """
+        if journal.exists():
+            self._add(cluster, journal, _HOURS)
+
+    def _add(self, cluster: str, journal: Path, past_hours: int) -> None:
+        hour = time.time_ns() // HOUR_NS
+        self._pending.update((hour - back, cluster, journal) for back in range(past_hours + 1))
+
+    async def run(self) -> None:
+        """Upload the hours that `storing` and `add_last_day` have queued, the latest first, until cancelled.
+
+        Failed uploads are logged and retried.
+        """
+        running = time.time_ns() // HOUR_NS
+        while True:
+            await asyncio.sleep(_PERIOD_S * random.SystemRandom().uniform(0.5, 1.5))
+            last, running = running, time.time_ns() // HOUR_NS
+            for hour in range(max(last, running - _HOURS), running):
+                self._pending.update((hour, *watched) for watched in self._watched.items())
+            for hour, cluster, journal in sorted(self._pending, reverse=True):
+                # The backlog of a restart can take hours, and must not delay an hour that has just ended.
+                if self._nats.error is not None or time.time_ns() // HOUR_NS != running:
+                    break
+                began_s = time.monotonic()
+                is_due = hour >= running - _HOURS and (hour < running or cluster not in self._watched)
+                if not is_due or await self.store(cluster, journal, hour):
+                    self._pending.discard((hour, cluster, journal))
+                await asyncio.sleep(4 * (time.monotonic() - began_s))  # leaves most of the core to the monitors
+
+    async def store(self, cluster: str, journal: Path, hour: int) -> bool:
+        """Merge one hour of the journal into the recording in NATS. Failures are logged.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster.
+            hour: The number of the hour since the epoch.
+
+        Returns:
+            True if there was nothing to add. False after a failure, and also after an upload: another recorder may have
+            overwritten it, so a later call must confirm it.
+        """
+        within = hour * HOUR_NS, (hour + 1) * HOUR_NS
+        try:
+            if not (own := await in_thread(partial(_spans, journal, *within))):
+                return True
+            with tempfile.TemporaryDirectory() as folder:
+                stored = await self._download(cluster, hour, Path(folder), *within)
+                kept = _unless_missed(stored, own)
+                if all(_covers(kept, span.since_ns, span.until_ns) for span in own):
+                    return True
+                joined = Path(folder, "joined.helios")
+                if not await in_thread(partial(_join, own, stored, joined)):
+                    return True
+                await self._upload(f"{cluster}/{_name_of(hour)}", await asyncio.to_thread(joined.read_bytes))
+        except (*FAILURES, RecordingError) as error:
+            _log.warning("NATS: %s/%s was not stored: %s", cluster, _name_of(hour), error_name(error))
+        return False
+
+    async def find(self, cluster: str, journal: Path, since_ns: EpochNs, until_ns: EpochNs, target: Path) -> bool:
+        """Join a time range from the journal and from NATS into a new file. Without NATS, only the journal is used.
+
+        Args:
+            cluster: The cluster's name in NATS, from `shared_name`.
+            journal: This recorder's journal of the cluster, which need not exist.
+            since_ns: The start of the range.
+            until_ns: The end of the range, exclusive.
+            target: The file to create.
+
+        Returns:
+            False if nothing was recorded in the range.
+
+        Raises:
+            OSError: The journal cannot be read, or the file cannot be written.
+        """
+        with tempfile.TemporaryDirectory() as folder:
+            stored = []
+            try:
+                for hour in range(since_ns // HOUR_NS, (until_ns - 1) // HOUR_NS + 1):
+                    stored += await self._download(cluster, hour, Path(folder), since_ns, until_ns)
+            except FAILURES as error:
+                _log.warning("NATS: the recordings of %s cannot be read: %s", cluster, error_name(error))
+            try:
+                own = await in_thread(partial(_spans, journal, since_ns, until_ns))
+                return await in_thread(partial(_join, own, stored, target))
+            except RecordingError as error:
+                raise OSError(str(error)) from None
+
+    async def _upload(self, name: str, data: bytes) -> None:
+        jetstream = self._nats.jetstream()
+        try:
+            bucket = await jetstream.object_store(BUCKET)
+        except NotFoundError:
+            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._nats.access.replicas)
+            bucket = await jetstream.create_object_store(BUCKET, config)
+        try:
+            await bucket.put(name, data)
+        except _DAMAGE:  # nats-py cannot replace a damaged description
+            subject = f"$O.{BUCKET}.M.{urlsafe_b64encode(name.encode()).decode()}"
+            await jetstream.purge_stream(f"OBJ_{BUCKET}", subject=subject)
+            await bucket.put(name, data)
+
+    async def _download(self, cluster: str, hour: int, folder: Path, since_ns: int, until_ns: int) -> list[_Span]:
+        """Write a stored hour to the folder, and return its spans; none if it is missing or damaged."""
+        name = _name_of(hour)
+        # Version 0.2.0 had a bucket per cluster.
+        for bucket, key in ((BUCKET, f"{cluster}/{name}"), (cluster, name)):
+            with suppress(NotFoundError):
+                store = await self._nats.jetstream().object_store(bucket)
+                try:
+                    async with asyncio.timeout(_TRANSFER_S):
+                        info = await store.get_info(key)
+                        while (data := await self._read_chunks(bucket, info)) is None:
+                            # The other watcher may just have replaced the object, which deletes the old chunks.
+                            if info == (info := await store.get_info(key)):
+                                raise BadObjectMetaError
+                    await in_thread(partial((folder / name).write_bytes, data))
+                    return await in_thread(partial(_spans, folder / name, since_ns, until_ns))
+                except (*_DAMAGE, RecordingError) as error:
+                    _log.error("NATS: the stored recording %s is damaged, and is ignored: %s", key, error_name(error))
+        return []
+
+    async def _read_chunks(self, bucket: str, info: ObjectInfo) -> bytearray | None:
+        """Return the content of an object; None if it is incomplete or too large.
+
+        `ObjectStore.get` waits forever for missing chunks, and follows links without a limit on the size.
+        """
+        data, seq, subject = bytearray(), 0, f"$O.{bucket}.C.{info.nuid}"
+        with suppress(NotFoundError):
+            while len(data) < (info.size or 0) <= _MAX_BYTES:
+                chunk = await self._nats.jetstream().get_msg(f"OBJ_{bucket}", seq + 1, subject, next=True)
+                data += chunk.data or b""
+                seq = chunk.seq or 0
+        return data if info.digest == f"SHA-256={urlsafe_b64encode(hashlib.sha256(data).digest()).decode()}" else None
+
+
+async def is_complete(journal: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+    """Return whether the journal file covers [since_ns, until_ns) without a gap of more than 3 s.
+
+    The file is read in a thread; if it is unreadable, the result is False.
+    """
+    with suppress(RecordingError):
+        return _covers(await in_thread(partial(_spans, journal, since_ns, until_ns)), since_ns, until_ns)
+    return False
+
+
+def _covers(spans: Sequence[_Span], since_ns: int, until_ns: int) -> bool:
+    return any(span.since_ns - _SLACK_NS <= since_ns and until_ns <= span.until_ns + _SLACK_NS for span in spans)
+
+
+def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
+    """Return what a file has of that time, in order. Raises `RecordingError`."""
+    if not path.exists():
+        return []
+    bounds, slots = list[list[int]](), set[int]()
+    with opened(path) as reader, reading(path), reader.snapshot():
+        chunks = sorted(reader.chunks_during(since_ns, until_ns), key=lambda chunk: chunk.first_ns)
+        # Not only the headers: a recorder that was frozen has a gap within a chunk.
+        for line in (line for chunk in chunks for line in reader.lines(chunk)):
+            if not since_ns <= (at_ns := line.received_ns) < until_ns:
+                continue
+            if not bounds or at_ns - bounds[-1][1] > _SLACK_NS:
+                bounds.append([at_ns, at_ns])
+            bounds[-1][1] = max(bounds[-1][1], at_ns)
+            if line.kind is Kind.FRAME or line.status == HTTPStatus.OK:
+                slots.add(at_ns // _SLOT_NS)
+    return [_Span(path, first_ns, last_ns + 1, slots) for first_ns, last_ns in bounds]
+
+
+def _unless_missed(spans: Sequence[_Span], others: Sequence[_Span]) -> list[_Span]:
+    """Return the spans without the slots in which only `others` got data: a watcher that is cut off still records."""
+    slots = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
+    parts = []
+    for span in spans:
+        since_ns = span.since_ns
+        for slot in _whole_slots(span):
+            # A single slot differs by chance if the cluster itself fails or returns.
+            if any({slot, beside} <= slots and not {slot, beside} & span.data_slots for beside in (slot - 1, slot + 1)):
+                parts.append(span._replace(since_ns=since_ns, until_ns=slot * _SLOT_NS))
+                since_ns = (slot + 1) * _SLOT_NS
+        parts.append(span._replace(since_ns=since_ns))
+    return [part for part in parts if part.since_ns < part.until_ns]
+
+
+def _whole_slots(span: _Span) -> range:
+    return range(-(-span.since_ns // _SLOT_NS), span.until_ns // _SLOT_NS)
+
+
+def _choose(spans: Sequence[_Span]) -> list[_Span]:
+    """Return parts that cover the spans without overlap. They are few, because each change of file begins a run."""
+    parts: list[_Span] = []
+    while spans:
+        since_ns = min(span.since_ns for span in spans)
+        best = max((span for span in spans if span.since_ns <= since_ns + NS), key=lambda span: span.until_ns)
+        is_continued = parts and parts[-1].path == best.path
+        parts.append(best._replace(since_ns=parts.pop().since_ns) if is_continued else best)
+        later = (span for span in spans if span.until_ns > best.until_ns + NS)
+        spans = [span._replace(since_ns=max(span.since_ns, best.until_ns)) for span in later]
+    return parts
+
+
+def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
+    """Write the spans to a new file; only `own` if the others are damaged. Return False if they are empty."""
+    created_ns, paths = time.time_ns(), list[Path]()
+    try:
+        with tempfile.TemporaryDirectory() as folder:
+            for part in _choose([*_unless_missed(own, stored), *_unless_missed(stored, own)]):
+                with suppress(NothingRecordedError):
+                    path = Path(folder, f"{len(paths)}.helios")
+                    save(part.path, path, created_ns, since_ns=part.since_ns, until_ns=part.until_ns)
+                    paths.append(path)
+            if paths:
+                concatenate(paths, target, created_ns)
+    except RecordingError as error:
+        if not stored:
+            raise
+        _log.error("NATS: a stored recording cannot be joined, and is ignored: %s", error_name(error))
+        return _join(own, (), target)
+    return bool(paths)
+
+
+def _name_of(hour: int) -> str:
+    return f"{datetime.fromtimestamp(hour * 3600, UTC):%Y-%m-%dT%H}.helios"

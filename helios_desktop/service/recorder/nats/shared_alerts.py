@@ -1,0 +1,194 @@
+"""Shares which notifications were delivered, so that the gateway that takes over sends exactly what is missing."""
+
+import asyncio
+import logging
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.alerts.notification_log import (
+    KEPT_ENTRIES,
+    REPEAT_NS,
+    NotificationLog,
+    SentAlert,
+    ended,
+    merged,
+    with_delivery,
+)
+from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, unpack
+from helios_protocol.timestamps import NS
+from helios_system.tasks import error_name, in_background
+
+_MAX_AHEAD_NS: Final = 366 * 86_400 * NS
+"""Generous, because the alerts of a gateway with a wrong clock must be resolved, too."""
+_WRITE_S: Final = 1.0
+_MAX_CHARACTERS: Final = 20_000
+_decoder: Final[msgspec.json.Decoder[NotificationLog]] = msgspec.json.Decoder(NotificationLog)
+
+_log = logging.getLogger(__name__)
+
+
+class SharedAlerts:
+    """Synchronises a `Notifier`'s log of sent alerts with other recorders, through one key in NATS.
+
+    Enter `sharing`, then call `check` regularly, and pass each new value of the key to `receive`. A write needs no
+    lock: each watcher merges every value, and writes again if the value lacks something.
+
+    Args:
+        bucket: The bucket of the notification logs.
+        key: The cluster's name in NATS.
+
+    Attributes:
+        is_loading: True until the first attempt to read the key is over. The notifier's log can be stale meanwhile.
+    """
+
+    def __init__(self, bucket: Bucket, key: str) -> None:
+        self.is_loading = True
+        self._bucket = bucket
+        self._key = key
+        self._notifier: Notifier | None = None
+        self._stored: NotificationLog | None = None
+        """The notifier's log when NATS last had all of it."""
+        self._must_read = True
+        self._is_failing = False
+        self._wake = asyncio.Event()
+
+    @property
+    def is_stored(self) -> bool:
+        """Whether NATS is known to have the notifier's current `shared_log`; False outside `sharing`."""
+        return self._notifier is not None and self._notifier.shared_log == self._stored
+
+    @asynccontextmanager
+    async def sharing(self, notifier: Notifier) -> AsyncIterator[None]:
+        """Synchronise the notifier's `shared_log` with the cluster's key in NATS, within the `async with` block.
+
+        The key is read at the start, in the background. Call `check` regularly to write changes, and pass each new
+        value of the key to `receive`. Failures of NATS are not raised.
+        """
+        self._notifier = notifier
+        self.invalidate()
+        try:
+            async with in_background(self._keep_exchanging(notifier), "sharing the notification log"):
+                yield
+        finally:
+            if not self._must_read:
+                await self._exchange(notifier)
+            self._notifier, self.is_loading = None, True
+
+    def check(self) -> None:
+        """Schedule a write of the notifier's `shared_log` to NATS if it has changed, or a read if one is outstanding.
+
+        Call this regularly within `sharing`. It neither waits nor raises: a background task does the work, and the next
+        call retries after a failure.
+        """
+        if self._must_read or not self.is_stored:
+            self._wake.set()
+
+    def invalidate(self) -> None:
+        """Make the next `check` read the notification log from NATS. Call it if updates may have been missed."""
+        self._must_read, self._stored = True, None
+
+    def receive(self, data: bytes) -> bool:
+        """Merge a notification log from NATS into the notifier's log. Does nothing outside `sharing`.
+
+        Args:
+            data: The packed value of the cluster's key; empty if the key has no value.
+
+        Returns:
+            True if `data` already has all that the notifier would write. False outside `sharing`, and for a damaged or
+            incomplete value, which the next `check` replaces.
+        """
+        if self._notifier is None:
+            return False
+        try:
+            other = _read(data)
+        except SharingError as error:
+            _log.error("NATS: %s, and is replaced", error)
+        else:
+            self._notifier.merge(other | outdated(self._notifier.shared_log, other) if self.is_loading else other)
+            # Not `==`: recorders with other settings forget other entries, and would write without end.
+            if merged(other, _possible(self._notifier.shared_log)) == other:
+                return True
+        self._stored = None
+        return False
+
+    async def _keep_exchanging(self, notifier: Notifier) -> None:
+        while True:
+            await self._exchange(notifier)
+            self.is_loading = False
+            self._wake.clear()
+            await self._wake.wait()
+
+    async def _exchange(self, notifier: Notifier) -> None:
+        try:
+            if self._must_read:
+                is_complete = self.receive(await self._bucket.get(self._key))
+                self._must_read, self._stored = False, notifier.shared_log if is_complete else None
+            if not self.is_stored:
+                log = notifier.shared_log
+                await self._bucket.put(self._key, pack(_possible(log)), _WRITE_S)
+                self._stored = log
+            self._is_failing = False
+        except FAILURES as error:
+            if not (self._is_failing or isinstance(error, OSError)):  # the fleet reports an outage, once for all
+                _log.warning("NATS: the notification log %s is not stored: %s", self._key, error_name(error))
+            self._is_failing = True
+
+
+def is_finished(entry: SentAlert) -> bool:
+    """Return whether all channels have received the end of the alert."""
+    return entry.resolved is not None and not any(map(entry.due, entry.delivered))
+
+
+def outdated(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
+    """Find the local alerts that are so old that the shared log has dropped them, so that they are not sent again.
+
+    Args:
+        own: The notification log that this recorder has kept from an earlier run.
+        shared: The notification log in NATS.
+
+    Returns:
+        The entries of `own` that `shared` lacks although it has at least `KEPT_ENTRIES` newer finished entries. They
+        are marked as resolved and delivered, to be merged into `own`.
+    """
+    finished = [entry.active.since_ns for entry in shared.values() if is_finished(entry)]
+    found: NotificationLog = {}
+    for key, entry in own.items():
+        if key not in shared and sum(since_ns > entry.active.since_ns for since_ns in finished) >= KEPT_ENTRIES:
+            found[key] = ended(entry, entry.active.text, entry.active.since_ns)
+            for channel in entry.delivered:
+                while notification := found[key].due(channel):
+                    found[key] = with_delivery(found[key], channel, notification)
+    return found
+
+
+def _possible(log: NotificationLog) -> NotificationLog:
+    return {key: entry for key, entry in log.items() if _is_possible(key, entry)}
+
+
+def _read(data: bytes) -> NotificationLog:
+    log = unpack(data, _decoder, "the notification log") if data else {}
+    if _possible(log) != log:
+        raise SharingError("the notification log has impossible entries")
+    return log
+
+
+def _is_possible(key: str, entry: SentAlert) -> bool:
+    """Return whether a gateway can have made the entry. Others could keep back later alerts, or their ends."""
+    active, last = entry.active, entry.resolved or entry.active
+    latest_ns = time.time_ns() + _MAX_AHEAD_NS
+    return (
+        key == active.id == last.id
+        and active.until_ns is None
+        and (entry.resolved is None or last.until_ns is not None)
+        and max(active.since_ns + active.repeat * REPEAT_NS, last.until_ns or 0) < latest_ns
+        and len(msgspec.json.encode(entry)) < _MAX_CHARACTERS
+        and all(
+            (entry.resolved is not None or not is_resolved) and severity <= active.severity and repeat <= active.repeat
+            for is_resolved, severity, repeat in entry.delivered.values()
+        )
+    )

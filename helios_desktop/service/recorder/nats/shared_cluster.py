@@ -1,0 +1,288 @@
+"""A cluster that recorders share: it is watched here only while it is assigned to this one, or has clients here."""
+
+import asyncio
+import dataclasses
+import logging
+import math
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, Final, Protocol
+
+from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.core.alerts.reconciler import OWN_KINDS
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
+from helios_desktop.service.recorder.checks import why_not_observing
+from helios_desktop.service.recorder.nats.division import WATCHERS, Standing
+from helios_desktop.service.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
+from helios_desktop.service.recorder.nats.shared_alerts import SharedAlerts
+from helios_desktop.service.recorder.nats.shared_overview import describe_shared, pack_overview
+from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, shared_name
+from helios_desktop.service.recorder.observed_cluster import ObservedCluster, Watching
+from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
+from helios_protocol.timestamps import EpochNs
+from helios_system.tasks import Tasks
+
+WARM_S: Final = 15.0
+"""Some rules need this long to find a fault. A successor watches beside its predecessor meanwhile."""
+LINGER_S: Final = 30.0
+"""How long a cluster is watched after its last client, which may be reconnecting."""
+_OVERVIEW_S: Final = 3.0
+_RECORDING_S: Final = 10.0
+_NOT_MINE: Final = {
+    is_watched: ClusterReadiness({}, {}, is_watched=is_watched, is_alerting=False) for is_watched in (False, True)
+}
+
+_log = logging.getLogger(__name__)
+
+
+class CoordinatorView(Protocol):
+    """What a `SharedCluster` needs of `Coordinator`.
+
+    Attributes:
+        problem: Why NATS cannot be used, and what to do; "" if it can be used.
+        is_starting: Whether the other recorders are still unknown.
+        alerts: The bucket of the notification logs.
+        recordings: The recordings in NATS.
+        active: The clusters whose `reconcile` is called regularly. A cluster adds itself to be watched.
+        tasks: Runs the background tasks of the clusters.
+    """
+
+    problem: str
+    is_starting: bool
+    alerts: Bucket
+    recordings: SharedRecordings
+    active: set["SharedCluster"]
+    tasks: Tasks
+
+    async def run(self) -> None:
+        """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
+
+    def other_watchers(self, cluster: str) -> list[str]:
+        """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
+
+    async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
+        """Send a request to another recorder, and return its response. A failure or timeout raises one of `FAILURES`.
+
+        Args:
+            recorder: A name from `other_watchers`.
+            subject: "overview" for the result of `pack_overview`, or "recording" to have the latest recording uploaded.
+            cluster: The cluster's name in NATS, from `shared_name`.
+            timeout_s: How long to wait for the response.
+        """
+
+
+class SharedCluster(ObservedCluster):
+    """A real cluster that this recorder watches only while the cluster is assigned to it, or has clients here.
+
+    Args:
+        config: The cluster's name, addresses and login.
+        settings: The file with the alert settings and the retention limits.
+        coordinator: Sets `is_assigned` and `has_lease`, and calls `reconcile`.
+
+    Attributes:
+        key: The cluster's name in NATS.
+        journal: The path of the local journal.
+        is_assigned: Whether this recorder should be one of the cluster's watchers.
+        has_lease: Whether this recorder is the watcher that sends the alerts.
+    """
+
+    def __init__(self, config: ClusterConfig, settings: SettingsFile, coordinator: CoordinatorView) -> None:
+        super().__init__(config, settings)
+        self.extras = dataclasses.replace(self.extras, on_demand=self.keep_watched)
+        self.key = shared_name(config.name)
+        self.journal = journal_of(config, journal_folder())
+        self.shared_alerts = SharedAlerts(coordinator.alerts, self.key)
+        self.is_assigned = self.has_lease = False
+        self._coordinator = coordinator
+        self._log_path = notification_log_of(config, journal_folder())
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._is_released = asyncio.Event()
+        self._mine_since_s = self._needed_s = self._described_s = -math.inf
+        self._description: dict[str, Any] = {}
+
+    async def run(self) -> None:
+        """Run the coordinator until cancelled. Return at once if another cluster has already started it."""
+        await self._coordinator.run()
+
+    @property
+    def is_mine(self) -> bool:
+        """Whether this recorder checks the cluster's alerts: from its assignment until the hand-over is complete.
+
+        Also True for a standby without the lease. False if the cluster is only watched for local clients.
+        """
+        return self._runs("alerts")
+
+    def standing(self) -> Standing:
+        """Return how well this recorder knows the cluster.
+
+        In the result, `has_data` means that the recorder knows the cluster's current state, and `is_warm` that
+        the recorder became responsible for the cluster more than `WARM_S` seconds ago.
+        """
+        monitor = self._monitor
+        has_data = monitor is not None and not why_not_observing(monitor.state, monitor.now_ns())
+        return Standing(has_data, time.monotonic() - self._mine_since_s > WARM_S)
+
+    def resume(self) -> None:
+        """Assign the cluster to this recorder if its notification log on disk has alerts whose end is undelivered.
+
+        Call this at the start of the process, because the other recorders may not know about these alerts.
+        """
+        if Notifier(lambda: self.alert_settings, self._log_path).unfinished_kinds:
+            self.is_assigned = True
+            self._coordinator.active.add(self)
+            self.reconcile()
+
+    def keep_watched(self) -> None:
+        """Request a monitor for the next `LINGER_S` seconds. Call it repeatedly while a client needs live data.
+
+        The next `reconcile` starts the monitor. The request does not turn on alerts.
+        """
+        self._needed_s = time.monotonic()
+        self._coordinator.active.add(self)
+
+    def reconcile(self) -> bool:
+        """Start or stop the monitor and the alerting, according to `is_assigned` and `keep_watched`.
+
+        Call this regularly in the event loop. After an assignment ends, alerting continues until the other recorders
+        can take over the open alerts.
+
+        Returns:
+            Whether the monitor's task is running, even if it was just cancelled.
+        """
+        self.shared_alerts.check()
+        if self.is_assigned and not self.is_mine:
+            self._mine_since_s = time.monotonic()
+            self._tasks["alerts"] = self._coordinator.tasks.start(self._alert())
+        elif not self.is_assigned and self._can_hand_over():
+            self._is_released.set()
+        is_needed = self.is_mine or time.monotonic() - self._needed_s < LINGER_S
+        if is_needed and not self._runs("watch"):
+            self._tasks["watch"] = self._coordinator.tasks.start(self._watch_and_forget())
+        elif not is_needed and self._runs("watch"):
+            self._coordinator.tasks.cancel(self._tasks["watch"])
+        return self._runs("watch")
+
+    def forget(self) -> None:
+        """Reset the cluster's state and members, and send `Watching(is_watched=False)` to the listeners.
+
+        Call this only while no monitor runs. The journal is kept.
+        """
+        self._monitor, self._state, self.last_tick_s = None, ClusterState(), math.inf
+        self._members, self._running = (), frozenset()
+        self._notify(Watching(is_watched=False))
+
+    def readiness(self) -> ClusterReadiness:
+        """Return the checks of `ObservedCluster.readiness`, plus whether NATS can be used.
+
+        Once the coordinator has started, the result has no checks unless `is_mine`.
+        """
+        if not (self.is_mine or self._coordinator.is_starting):
+            return _NOT_MINE[self._monitor is not None]
+        readiness = super().readiness()
+        return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._coordinator.problem})
+
+    def overview(self) -> dict[str, Any]:
+        """Return the web page's data, in the format of `Overview.describe`, without waiting.
+
+        Unless `is_mine`, another recorder is asked in the background, and its last response is returned if it is
+        recent. Without any data, the result describes an unknown state and has `is_reading` set.
+        """
+        if not self.is_mine:
+            if not self._runs("overview"):
+                self._tasks["overview"] = self._coordinator.tasks.start(self._ask_for_overview())
+            if time.monotonic() - self._described_s < _OVERVIEW_S:
+                return dict(self._description)
+        now_ns = time.time_ns()
+        return super().overview() or self._overview.describe(ClusterState(now_ns=now_ns), now_ns) | {"is_reading": True}
+
+    def shared_overview(self) -> bytes:
+        """Return the `pack_overview` of the current state, as the response to another recorder's overview request."""
+        monitor = self._monitor
+        state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
+        return pack_overview(state, now_ns, self._overview, self.readiness().problems)
+
+    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+        """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
+
+        This can wait, with a timeout, for other recorders to upload their latest data. Failures of NATS are not raised.
+
+        Args:
+            target: The file to create.
+            since_ns: The start of the range.
+            until_ns: The end of the range, exclusive.
+
+        Returns:
+            False if nothing was recorded in the range.
+
+        Raises:
+            OSError: The local journal cannot be read, or the file cannot be written.
+        """
+        now_ns = time.time_ns()
+        await self._flush_recording()
+        if self._monitor is not None and await is_complete(self.journal, since_ns, min(until_ns, now_ns)):
+            return await super().write_recording(target, since_ns, until_ns)
+        if until_ns > now_ns - 2 * HOUR_NS:
+            for recorder in self._coordinator.other_watchers(self.key)[:WATCHERS]:
+                with suppress(*FAILURES):
+                    await self._coordinator.ask(recorder, "recording", self.key, _RECORDING_S)
+        return await self._coordinator.recordings.find(self.key, self.journal, since_ns, until_ns, target)
+
+    async def store_recording(self) -> None:
+        """Flush the journal, and merge its current and previous hour into NATS. A failed upload is only logged."""
+        await self._flush_recording()
+        hour = time.time_ns() // HOUR_NS
+        for recent in (hour, hour - 1):
+            await self._coordinator.recordings.store(self.key, self.journal, recent)
+
+    def _runs(self, task: str) -> bool:
+        return task in self._tasks and not self._tasks[task].done()
+
+    def _is_sending(self) -> bool:
+        return self.has_lease and not self.shared_alerts.is_loading
+
+    def _can_hand_over(self) -> bool:
+        """Return whether the successors can send all notifications that are left."""
+        if self._alerting is None:
+            return False
+        notifier = self._alerting.notifier
+        if any(kind in OWN_KINDS or not self.shared_alerts.is_stored for kind in notifier.unfinished_kinds):
+            return False
+        shared = {entry.key for entry in notifier.shared_log.values() if entry.resolved is None}
+        active = {alert.key for alert in self._alerting.all if alert.until_ns is None}
+        return all(not due and active <= shared for due in notifier.due_counts.values())
+
+    async def _flush_recording(self) -> None:
+        if self._monitor is not None:
+            await self._monitor.flush_recording()
+
+    async def _alert(self) -> None:
+        _log.info("this recorder now watches %s", self._config.name)
+        self._is_released.clear()
+        with self._coordinator.recordings.storing(self.key, self.journal):
+            async with self._notifying() as notifier, self.shared_alerts.sharing(notifier):
+                await self._is_released.wait()
+        _log.info("other recorders now watch %s", self._config.name)
+        if self._log_path is not None:
+            with suppress(OSError):  # if the cluster came back while NATS is down, this log would send old news
+                await asyncio.to_thread(self._log_path.unlink)
+
+    async def _watch_and_forget(self) -> None:
+        self._notify(Watching(is_watched=True))
+        try:
+            await self._watch()
+        finally:
+            self.forget()
+
+    async def _ask_for_overview(self) -> None:
+        for recorder in self._coordinator.other_watchers(self.key)[:WATCHERS]:
+            with suppress(*FAILURES):
+                data = await self._coordinator.ask(recorder, "overview", self.key, _OVERVIEW_S / 3)
+                self._description = describe_shared(data, self._config, recorder)
+                self._described_s = time.monotonic()
+                return
+        self.keep_watched()

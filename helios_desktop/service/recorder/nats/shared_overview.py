@@ -1,0 +1,77 @@
+"""What a watcher tells another recorder for its web page.
+
+Anybody who can write to NATS can send it. So it is only data, as in a stranger's recording, and the recorder that shows
+it builds the advice, with all commands and links, from its own rules.
+"""
+
+from collections.abc import Iterable
+from typing import Annotated, Any, Final
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import MAX_TIME_NS, restore, store
+from helios_desktop.core.cluster.incidents.rows import IncidentRow
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.service.overview import MAX_INCIDENTS, Overview
+from helios_desktop.service.recorder.checks import slowdown_of
+from helios_desktop.service.recorder.nats.storage import SharingError, pack, unpack
+from helios_desktop.service.recorder.overload import SLOWED
+from helios_desktop.service.recorder.readiness import Check
+from helios_protocol.timestamps import EpochNs
+
+
+class _SharedOverview(Struct, frozen=True):
+    checkpoint: bytes
+    now_ns: Annotated[int, Meta(ge=0, le=MAX_TIME_NS)]
+    rows: Annotated[list[IncidentRow], Meta(max_length=MAX_INCIDENTS)]
+    is_reading: bool
+    failed: frozenset[Check]
+
+
+_decoder: Final = msgspec.json.Decoder(_SharedOverview)
+
+
+def pack_overview(state: ClusterState, now_ns: EpochNs, overview: Overview, failed: Iterable[Check]) -> bytes:
+    """Return the compressed data from which another recorder builds its page with `describe_shared`.
+
+    Args:
+        state: The cluster's current state.
+        now_ns: The monitor's current time.
+        overview: Provides the latest incidents.
+        failed: The checks that fail for the cluster in this recorder.
+    """
+    rows, is_reading = overview.rows()
+    return pack(
+        _SharedOverview(store(state), now_ns, list(map(_without_evidence, rows)), is_reading, frozenset(failed))
+    )
+
+
+def _without_evidence(row: IncidentRow) -> IncidentRow:
+    spans = tuple(span for span in row.incident.spans if span.is_lasting)
+    clues = tuple(replace(clue, message=None) for clue in row.incident.clues)
+    return replace(row, incident=replace(row.incident, spans=spans, clues=clues))
+
+
+def describe_shared(data: bytes, config: ClusterConfig, recorder: str) -> dict[str, Any]:
+    """Return the page's data, as from `Overview.describe`, for a cluster that another recorder watches.
+
+    Args:
+        data: The other recorder's result of `pack_overview`, which is not trusted.
+        config: This recorder's configuration of the cluster.
+        recorder: The other recorder's name, for the text of `problems`.
+
+    Raises:
+        SharingError: The data is damaged.
+    """
+    shared = unpack(data, _decoder, "the overview")
+    try:
+        state = restore(shared.checkpoint)
+        page = Overview(config.name, config.environment, shared.rows).describe(state, shared.now_ns)
+        lines = [SLOWED] if slowdown_of(state) > config.slowdown else []
+    except Exception:  # noqa: BLE001 - values of the right types can still contradict each other in any way
+        raise SharingError("the overview is damaged") from None
+    lines += (f"Not {check} at the recorder {recorder}. Its own page says why." for check in sorted(shared.failed))
+    return page | {"is_reading": shared.is_reading, "problems": "\n".join(lines)}

@@ -1,0 +1,487 @@
+"""Watches and records real clusters for `helios-gateway`, which serves them to any number of clients."""
+
+import asyncio
+import dataclasses
+import logging
+import math
+import time
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from contextlib import asynccontextmanager, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alerting import ClusterAlerting, notifying
+from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.core.cluster.history.series_store import split_samples
+from helios_desktop.core.cluster.ingest.present_values import present_latency
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
+from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
+from helios_desktop.core.config.setting_reader import Mistake
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.message_summaries import message_summary
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.monitor.member_sessions import internal_error
+from helios_desktop.core.monitor.monitor import RECENT_NS, Monitor
+from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint, fold_version_of
+from helios_desktop.core.recordings.saving import save
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.system.version import program_version
+from helios_desktop.service.overview import Overview, OverviewStream
+from helios_desktop.service.recorder.checks import (
+    STARTING,
+    slowdown_of,
+    why_not_delivering,
+    why_not_observing,
+    why_not_recording,
+)
+from helios_desktop.service.recorder.documented_messages import leader_change, measured_latency, measured_snapshot
+from helios_desktop.service.recorder.overload import SLOWED
+from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
+from helios_gateway.backend import (
+    MAIN_NODE,
+    Extras,
+    Interruption,
+    MainNode,
+    NodeEvent,
+    NodeRemoved,
+    NodeStarted,
+    NodeStopped,
+    Notice,
+    StateInvalidated,
+    Stream,
+    StreamMessage,
+)
+from helios_protocol.messages import (
+    CustomMetrics,
+    Latency,
+    PeerChange,
+    ServerError,
+    Snapshot,
+    StateChange,
+    Status,
+    Uptime,
+)
+from helios_protocol.timestamps import EpochNs, format_duration, format_timestamp
+from helios_system.tasks import FIRST_PAUSE_S, MAX_PAUSE_S, Tasks, keep_running
+
+_log = logging.getLogger(__name__)
+
+
+def read_alert_settings(file: SettingsFile) -> tuple[AlertSettings, Sequence[Mistake]]:
+    """Read the settings file, and return its alert settings and its mistakes. Mistakes are logged, not raised."""
+    settings, mistakes = file.read()
+    for mistake in mistakes:
+        _log.warning("%s, line %s: %s", file.path, mistake.line, mistake.reason)
+    return settings.alerts, mistakes
+
+
+def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsFile) -> None:
+    """Give the clusters the alert settings that the file has now, unless it has a mistake."""
+    settings, mistakes = file.read()
+    if mistakes:
+        line, reason = mistakes[0].line, mistakes[0].reason
+        _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, line, reason)
+        return
+    for cluster in clusters:
+        cluster.use_alert_settings(settings.alerts)
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Watching(Interruption):
+    """A notice that this recorder starts (`is_watched`) or stops monitoring a cluster that it shares over NATS.
+
+    Until the first such notice, listeners should assume that the cluster is watched.
+    """
+
+    is_watched: bool
+
+
+class _ObservationStream(Stream):
+    """For clients that compute the state themselves. They can read what they have missed in the history."""
+
+    can_resume = False
+
+    def __init__(self, checkpoint: Callable[[], Checkpoint | None]) -> None:
+        self._checkpoint = checkpoint
+
+    def __str__(self) -> str:
+        return "the observations"
+
+    def choose_protocol(self, offered: Sequence[str]) -> str:
+        return max(filter(fold_version_of, offered), key=fold_version_of, default="")
+
+    def first_message(self) -> StreamMessage:
+        return StreamMessage(self, "checkpoint", self._checkpoint())
+
+    def needed_update(self, protocol: str, /) -> str:
+        """Return this version if the client could not read its observations; otherwise ""."""
+        return f"Helios Desktop {program_version()}" if fold_version_of(protocol) < fold_version_of(PROTOCOL) else ""
+
+
+class ObservedCluster:
+    """Implements `ClusterBackend` for a real cluster, which is watched and recorded while `run` runs.
+
+    Clients of the documented API get the status of each node as it reports it itself, and the events that the monitor
+    received or inferred. Those of `MAIN_NODE` get the data of the main node, and the changes of the leader.
+
+    Args:
+        config: The cluster's name, addresses and login.
+        settings: The file with the alert settings and the retention limits.
+
+    Attributes:
+        last_tick_s: The time of the monitor's last tick, by the clock of the event loop; infinity before the first.
+    """
+
+    is_simulated = False
+    admin = None
+
+    def __init__(self, config: ClusterConfig, settings: SettingsFile) -> None:
+        config = dataclasses.replace(config, keeps_recent_only=True)
+        self.description = f"watching {config.name} at {', '.join(map(str, config.addresses))}"
+        self._config = config
+        self._overview = Overview(config.name, config.environment)
+        self._observations = _ObservationStream(self.checkpoint)
+        self.extras = Extras((OverviewStream(self.overview), self._observations), self.write_recording, infers=True)
+        self._settings = settings
+        self.alert_settings = AlertSettings()
+        """Read from the file when `run` begins."""
+        self._monitor: Monitor | None = None
+        self._listeners: list[Callable[[Notice], None]] = []
+        self._unsent: list[Observation] = []
+        self._members: tuple[str, ...] = ()
+        self._running: frozenset[str] = frozenset()
+        self._state = ClusterState()
+        """The state from which `_members` and `_running` follow."""
+        self.last_tick_s = math.inf
+        self._has_failed = False
+        self._unstable_until_s = -math.inf
+        self._mistakes: Sequence[Mistake] = ()
+        self._alerting: ClusterAlerting | None = None
+
+    async def run(self) -> None:
+        """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
+        self.use_alert_settings(*read_alert_settings(self._settings))
+        async with self._notifying():
+            await self._watch()
+
+    def _is_sending(self) -> bool:
+        return True
+
+    @asynccontextmanager
+    async def _notifying(self) -> AsyncIterator[Notifier]:
+        async with notifying(self._config, journal_folder(), lambda: self.alert_settings, self._is_sending) as alerting:
+            self._alerting = alerting
+            alerting.follow(self._monitor)
+            try:
+                yield alerting.notifier
+            finally:
+                self._alerting = None
+
+    async def _watch(self) -> None:
+        idle_tasks = Tasks()
+        idle_task: asyncio.Task[None] | None = None
+
+        def follow(monitor: Monitor) -> None:
+            if idle_task is not None:
+                idle_task.cancel()
+            self._has_failed = False
+            if self._alerting is not None:
+                self._alerting.follow(monitor)
+            self._follow(monitor)
+
+        def on_failure(error: Exception, pause_s: float) -> None:
+            """Show the error instead of the last state. The idle monitor ticks, so that there is an alert."""
+            nonlocal idle_task
+            idle = Monitor(self._config, now_ns=time.time_ns)
+            idle.cut_off(self._config.name, internal_error(error, idle.now_ns(), pause_s))
+            follow(idle)
+            self._has_failed, self.last_tick_s = True, math.inf
+            if pause_s > FIRST_PAUSE_S:
+                # A monitor that keeps failing must not send a heartbeat between its failures.
+                self._unstable_until_s = time.monotonic() + pause_s + MAX_PAUSE_S
+            self._update_members()
+            idle_task = idle_tasks.start(idle.run(), "idle monitor")
+
+        try:
+            await keep_running(
+                lambda: watch(self._config, journal_folder(), time.time_ns, follow, _log.warning, self._limits),
+                f"watching {self._config.name}",
+                on_failure,
+            )
+        finally:
+            await idle_tasks.close()
+            await self._overview.close()
+
+    def use_alert_settings(self, settings: AlertSettings, mistakes: Sequence[Mistake] = ()) -> None:
+        """Send alerts according to these settings from now on.
+
+        Args:
+            settings: The new alert settings.
+            mistakes: The errors in the settings file, which `readiness` reports. They replace the earlier errors.
+        """
+        self.alert_settings, self._mistakes = settings, mistakes
+
+    def members(self) -> tuple[str, ...]:
+        """Return the names of all members that are known."""
+        return self._members
+
+    def main_node(self) -> str:
+        """Return the leader if it reports a status, else a node that does, else any member; "" without members."""
+        leader = self._state.health.leader
+        if leader is not None and leader in self._running:
+            return leader
+        return min(self._running or self._members, default="")
+
+    def is_running(self, node: str) -> bool:
+        """Return whether the node reports a status at present."""
+        monitor = self._monitor
+        is_stuck = monitor is not None and is_state_old(monitor.state, monitor.now_ns())
+        return node in self._running and not is_stuck
+
+    def listen(self, listener: Callable[[Notice], None]) -> None:
+        """Register `listener` for all future notices, such as a node's event, start or stop. It cannot be removed."""
+        self._listeners.append(listener)
+
+    def status(self, node: str) -> Status | ServerError:
+        """Return the last status of the node, or an error that says why there is none."""
+        if not node:
+            return ServerError("no member has reported a status yet")
+        observer = self._observer(node)
+        report = None if observer is None else observer.report
+        if report is None or report.status is None:
+            return ServerError(f"{node} has not reported a status yet")
+        if not self.is_running(node):
+            return ServerError(f"no status from {node} since {format_timestamp(report.status.at_ns)}")
+        status = report.status.value
+        # A change that the node has pushed is newer than its status, and must not be taken back.
+        role = status.role if report.role is None else report.role.value
+        leader = status.leader if role is status.role else node if role is Role.LEADER else None
+        return Status(
+            node_id=node,
+            state=role.value.capitalize(),
+            term=report.present_term or status.term or 0,
+            commit_index=status.commit_index or 0,
+            last_applied=status.applied_index or 0,
+            leader=leader or "",
+            peers=tuple(member for member in self._members if member != node),
+            snapshot_last=None if report.snapshot is None else report.snapshot.value.index,
+        )
+
+    def latency(self, node: str) -> Latency | None:
+        """Return the RPC latency that the named node reported last; None if there are no current samples.
+
+        For a node that cannot report RPC latency, return the result of `measured_latency`.
+        """
+        observer = self._observer(node)
+        if observer is not None and not observer.capabilities.reports_latency:
+            return measured_latency(observer.report, self._state.now_ns)
+        latency = None if observer is None else present_latency(observer, self._state.now_ns)
+        if latency is None:
+            return None
+        of_peers = (peer.aggregated for peer in (latency.value.peers or {}).values())
+        statistics = (latency.value.total, *(latency.value.aggregated or {}).values(), *of_peers)
+        return latency.value if any(stats is not None and stats.count != 0 for stats in statistics) else None
+
+    def uptime(self, node: str) -> Uptime | None:
+        """Return the uptime that the named node reported last, plus the time since then; None if it is unknown."""
+        observer = self._observer(node)
+        uptime = None if observer is None else observer.report.uptime
+        if uptime is None or uptime.value.current_ns is None or self._monitor is None:
+            return None
+        current_ns = uptime.value.current_ns + self._monitor.state.now_ns - uptime.at_ns
+        return replace(uptime.value, current_uptime=format_duration(current_ns), statistics=None)
+
+    def checkpoint(self) -> Checkpoint | None:
+        """Return the monitor's state, the graph samples of the last `RECENT_NS`, and the cluster's name and label.
+
+        Returns None if there is no monitor.
+        """
+        if self._monitor is None:
+            return None
+        # Unsent observations are already part of the state, so they must be sent before it.
+        self._flush()
+        checkpoint = self._monitor.checkpoint()
+        since_ns = self._monitor.state.now_ns - RECENT_NS
+        samples, config = split_samples(checkpoint.samples, since_ns)[1], self._config
+        return NamedCheckpoint(
+            checkpoint.at_ns,
+            checkpoint.next_event,
+            checkpoint.fold,
+            checkpoint.state,
+            samples,
+            config.name,
+            config.environment,
+            config.colour,
+        )
+
+    def readiness(self) -> ClusterReadiness:
+        """Return whether the cluster is observed, recorded and alerted about, and what is known about it."""
+        monitor = self._monitor
+        if monitor is None or self._alerting is None:
+            checks = {check: STARTING for check in Check if check.is_required}
+            return ClusterReadiness(checks, {}, is_watched=False, is_alerting=False)
+        state, notifier = monitor.state, self._alerting.notifier
+        checks = {
+            Check.OBSERVING: why_not_observing(state, monitor.now_ns()),
+            Check.RECORDING: why_not_recording(monitor.recording, state.now_ns),
+            Check.DELIVERING: why_not_delivering(notifier.problems, self._mistakes),
+        }
+        if self._has_failed or time.monotonic() < self._unstable_until_s:
+            checks[Check.OBSERVING] = checks[Check.RECORDING] = "Internal error. The log has the details."
+        return ClusterReadiness(
+            checks,
+            notifier.due_counts,
+            state.health,
+            state.open_incidents,
+            slowdown=slowdown_of(state),
+            is_alerting=self._is_sending(),
+        )
+
+    def overview(self) -> dict[str, Any] | None:
+        """Return the result of `Overview.describe` with the recorder's `problems`; None until there is a monitor."""
+        if self._monitor is None:
+            return None
+        overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
+        # Why the cluster is not observed is usually in `detail` already.
+        readiness = self.readiness()
+        lines = [line for check, line in readiness.problems.items() if readiness.checks[check] != overview["detail"]]
+        if slowdown_of(self._monitor.state) > self._config.slowdown:
+            lines.append(SLOWED)
+        return {**overview, "problems": "\n".join(lines)}
+
+    async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+        """Write a time range of the recording to a new file.
+
+        Args:
+            target: The file to create.
+            since_ns: The start of the range.
+            until_ns: The end of the range, exclusive.
+
+        Returns:
+            False if nothing was recorded in the range.
+
+        Raises:
+            OSError: The recording cannot be read, or the file cannot be written.
+        """
+        monitor = self._monitor
+        created_ns = time.time_ns()
+        try:
+            if monitor is not None and monitor.recording_path is not None:
+                await monitor.flush_recording()
+                with suppress(NothingRecordedError):
+                    await in_thread(
+                        partial(save, monitor.recording_path, target, created_ns, since_ns=since_ns, until_ns=until_ns)
+                    )
+                    return True
+        except RecordingError as error:
+            raise OSError(str(error)) from None
+        return False
+
+    def _observer(self, node: str) -> ObserverState | None:
+        if self._monitor is None:
+            return None
+        return observers_by_node(self._monitor.state.observers.values()).get(node)
+
+    def _limits(self) -> RetentionLimits:
+        settings, mistakes = self._settings.read()
+        return retention_limits(settings.recording, is_valid=not mistakes)
+
+    def _follow(self, monitor: Monitor) -> None:
+        self._monitor = monitor
+        monitor.listen(self._on_observation)
+        monitor.listen_to_jumps(self._on_jump)
+        self._overview.unread = monitor.recording_path
+        # Clients can connect before there is a monitor, and stay connected if it is replaced.
+        self._notify(self._observations.first_message())
+
+    def _on_jump(self) -> None:
+        # Older history may have been fetched.
+        self._overview.unread = None if self._monitor is None else self._monitor.recording_path
+        self._update_members()
+        self._notify(self._observations.first_message())
+
+    def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        loop = asyncio.get_running_loop()
+        if not self._unsent:
+            loop.call_soon(self._flush)
+        self._unsent.append(observation)
+        if observation.kind is Kind.TICK:
+            self.last_tick_s = loop.time()
+        self._update_members()
+        self._overview.add(events)
+        if (snapshot := measured_snapshot(self._state, observation)) is not None:
+            self._notify_node(NodeEvent(*snapshot))
+        for event in events:
+            if event.completes is None:
+                self._publish(event)
+
+    def _flush(self) -> None:
+        unsent, self._unsent = self._unsent, []
+        if unsent:
+            self._notify(StreamMessage(self._observations, "observations", unsent))
+
+    def _update_members(self) -> None:
+        if self._monitor is None:
+            return
+        state, old_state, old_main = self._monitor.state, self._state, self.main_node()
+        self._state = state
+        before, self._members = self._members, tuple(state.nodes)
+        was_running = self._running
+        self._running = frozenset(
+            node
+            for node, observer in observers_by_node(state.observers.values()).items()
+            if node in state.nodes
+            and not observer.freshness.is_stale
+            and observer.report.stopped is None
+            and not observer.is_refused
+        )
+        for node in before:
+            if node not in state.nodes:
+                self._notify(NodeRemoved(node))
+        for node in sorted(self._running - was_running):
+            self._notify(NodeStarted(node))
+        for node in sorted(was_running - self._running):
+            if node in state.nodes:
+                self._notify(NodeStopped(node))
+        if (change := leader_change(old_state, was_running, state, self._running)) is not None:
+            self._notify(NodeEvent(MAIN_NODE, change))
+        main = self.main_node()
+        if change is not None or (main, main in self._running) != (old_main, old_main in was_running):
+            self._notify(StateInvalidated((MAIN_NODE,)))
+
+    def _publish(self, event: Event) -> None:
+        match event.body:
+            case StateChange():
+                self._notify(NodeEvent(event.node, event.body))
+            case Snapshot():
+                self._notify_node(NodeEvent(event.node, event.body))
+            case ServerError(lost=None) as error:  # with `lost`, it is about the recorder's own connection
+                self._notify_node(NodeEvent(event.node, ServerError(message_summary(error))))
+            case CustomMetrics(metrics):
+                self._notify_node(NodeEvent(event.node, dict(metrics)))
+            case PeerChange() as change if change.event_type != "promoted":  # the protocol has no message for that
+                # Each node reports it to its own clients.
+                nodes: list[str | MainNode] = [*sorted(self._running - {change.peer_id}), MAIN_NODE]
+                for node in nodes:
+                    self._notify(NodeEvent(node, replace(change, peer_address=change.peer_address or "")))
+
+    def _notify_node(self, event: NodeEvent) -> None:
+        """Send an event to the clients of its node, and to those of `MAIN_NODE` if it is the main node."""
+        self._notify(event)
+        if event.node == self.main_node():
+            self._notify(NodeEvent(MAIN_NODE, event.body))
+
+    def _notify(self, notice: Notice) -> None:
+        for listener in self._listeners:
+            listener(notice)

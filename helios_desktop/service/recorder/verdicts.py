@@ -1,0 +1,93 @@
+"""The verdicts about real clusters as metrics. What is unknown has no series: neither 0 nor its last value."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from typing import Final
+
+from prometheus_client.core import GaugeMetricFamily, Metric
+
+from helios_desktop.core.alerts.urgency import find_urgency
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
+
+DESCRIPTIONS: Final = {
+    "helios_gateway_observing": "1 if the recorder knows the state of the cluster",
+    "helios_gateway_recording": "1 if the cluster is being recorded",
+    "helios_gateway_delivering": "1 unless notifications fail, or the settings have an error",
+    "helios_gateway_sharing": "1 if the recorder can use NATS",
+    "helios_gateway_due_notifications": "Notifications that a channel has not accepted yet",
+    "helios_cluster_watched": "1 if this recorder is watching the cluster",
+    "helios_cluster_alerting": "1 if this recorder is the one that sends the alerts of the cluster",
+    "helios_cluster_health": "1 for the current health of the cluster",
+    "helios_gateway_poll_slowdown": "How many times less often than usual the members are polled",
+    "helios_cluster_writes": "1 for the current state of writes",
+    "helios_cluster_has_leader": "1 if the cluster has a leader",
+    "helios_cluster_term": "The term of the leader",
+    "helios_cluster_failure_tolerance": "How many more members can fail before writes stop",
+    "helios_cluster_open_incidents": "Open incidents, by the cause and severity of each fault that lasts",
+    "helios_member_role": "1 for the current role of the member",
+    "helios_member_reachability": "1 for the current reachability of the member, according to its peers",
+}
+_Sample = tuple[str, dict[str, str], int | None]
+"""Name, labels besides `cluster`, and value; None is unknown."""
+
+
+def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
+    """Yield the Prometheus gauges of `DESCRIPTIONS`: the recorder's checks, and the health of each cluster.
+
+    Unknown values, and families without a sample, are left out.
+
+    Args:
+        clusters: The readiness of each cluster by its name, which becomes the label `cluster`.
+    """
+    families = {name: GaugeMetricFamily(name, description) for name, description in DESCRIPTIONS.items()}
+    for cluster, readiness in clusters.items():
+        for name, labels, value in _samples(readiness):
+            if value is not None:
+                families[name].add_sample(name, {"cluster": cluster, **labels}, value)
+    return (family for family in families.values() if family.samples)
+
+
+def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
+    yield "helios_cluster_watched", {}, readiness.is_watched
+    yield "helios_cluster_alerting", {}, readiness.is_alerting
+    for check, problem in readiness.checks.items():
+        yield f"helios_gateway_{check}", {}, not problem
+    for channel, count in readiness.due.items():
+        yield "helios_gateway_due_notifications", {"channel": channel}, count
+    if not readiness.checks or Check.OBSERVING in readiness.problems:
+        return
+    health = readiness.health
+    yield "helios_gateway_poll_slowdown", {}, readiness.slowdown
+    yield from _state_set("helios_cluster_health", health.level)
+    yield from _state_set("helios_cluster_writes", health.writes)
+    yield "helios_cluster_has_leader", {}, health.has_leader
+    yield "helios_cluster_term", {}, health.term
+    yield "helios_cluster_failure_tolerance", {}, health.tolerance
+    lasting = Counter(labels for incident in readiness.incidents for labels in _lasting_causes(incident).items())
+    for (cause, severity), count in lasting.items():
+        yield "helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count
+    for member in health.members.values():
+        yield from _state_set("helios_member_role", member.role, member=member.id)
+        yield from _state_set("helios_member_reachability", member.reachability, member=member.id)
+
+
+def _lasting_causes(incident: Incident) -> dict[str, Severity]:
+    """Leave out what is over, or the calm time would turn each hiccup into an alert. Brief slowness is a notice."""
+    urgency = find_urgency(incident, incident.active_ns).severity
+    slow = {name for name, rule in RULES.items() if rule.is_slowness}
+    return {
+        fault.cause: min(fault.severity, urgency) if fault.cause in slow else fault.severity
+        for fault in sorted(incident.faults, key=lambda fault: fault.severity)
+        if fault.until_ns is None
+    }
+
+
+def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
+    """Yield one series per state, with 1 for the current one; none if that is unknown."""
+    for state in type(present):
+        if "unknown" not in (state, present):
+            yield name, {**labels, "state": state.value}, state is present

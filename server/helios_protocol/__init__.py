@@ -1,0 +1,1 @@
+"""The messages of the Helios guide, for both ends of a connection."""

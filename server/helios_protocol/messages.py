@@ -1,0 +1,806 @@
+"""The bodies of all messages that a gateway sends (guide, "Message Types" and "Server Message Types").
+
+Each type has the documented fields. If the Go gateway uses others (wire.md §3), these are optional fields of
+the same type, and the documented ones are filled from them when a message is decoded. None means unknown. It is left
+out when a message is encoded, so a gateway that sets only the documented fields sends exactly these.
+
+The limits are far above those of any real cluster. They keep one message from taking seconds or gigabytes: what exceeds
+them is left out.
+
+All `*_ms` are milliseconds, `*_bytes` bytes; `*_index` and `term` start at 1, and 0 means none yet.
+"""
+
+import math
+from typing import Annotated, Any, Final
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import (
+    NS_PER_MS,
+    EpochNs,
+    format_duration,
+    parse_duration,
+    parse_timestamp,
+    parse_unix,
+)
+
+MAX_INT64: Final = 2**63 - 1
+"""The largest int64. Terms and indices are uint64, but a larger value is an underflow (0 - 1) in the gateway."""
+BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
+LAST_TIME_S: Final = 253_402_300_799
+"""The end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
+
+MAX_TEXT: Final = 1_000
+"""Characters per name, address, error or other text."""
+MAX_MEMBERS: Final = 100
+"""Members of a cluster. A Raft cluster rarely has more than nine."""
+MAX_METRICS: Final = 2_000
+MAX_LABELS: Final = 100
+"""Labels per metric."""
+MAX_ITEMS: Final = 10_000
+"""Items per list of numbers or of past events."""
+
+Text = Annotated[str, Meta(max_length=MAX_TEXT)]
+
+
+class Body(Struct, frozen=True, gc=False):
+    """The base class for the decoded `data` of a message. Subclasses implement `record`.
+
+    Do not rename a subclass: recordings contain the class names.
+    """
+
+    def record(self) -> dict[str, object] | None:
+        """Return the body as a JSON object with the protocol guide's keys; None for a message without a body.
+
+        A value that the server did not report is None.
+        """
+        raise NotImplementedError
+
+
+class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
+    """An event in the uptime history (wire.md §5).
+
+    Attributes:
+        type: "start", "stop", "restart", "crash", "election" or "demote".
+        timestamp: The time in RFC 3339.
+        timestamp_unix: The time in seconds since the epoch.
+        duration_ms: The length of the period that the event ended; None if it ended no period.
+        duration_str: `duration_ms` as text, such as `1d4h5s`.
+        reason: The server's explanation in free text, such as "after crash"; None if there is none.
+        state: The node's Raft role, such as "Leader"; None if not reported.
+        leader_id: The leader's node ID; None if not reported.
+    """
+
+    type: Text = ""
+    timestamp: Text = ""
+    timestamp_unix: BoundedInt | None = None
+    reason: Text | None = None
+    duration_ms: BoundedInt | None = None
+    duration_str: Text | None = None
+    state: Text | None = None
+    term: BoundedInt | None = None
+    leader_id: Text | None = None
+
+    @property
+    def at_ns(self) -> EpochNs | None:
+        """The time; None if it is unknown."""
+        reported_ns = parse_timestamp(self.timestamp)
+        return reported_ns if reported_ns is not None else parse_unix(self.timestamp_unix)
+
+
+class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
+    """One run of the node's process, which may still be running.
+
+    `*_unix` fields are in seconds since the epoch. Each `*_str` field is the matching `*_ms` duration as text.
+
+    Attributes:
+        start_time: The start in RFC 3339; "" if not reported.
+        end_time: The end in RFC 3339; None while the process runs.
+        end_reason: Why the run ended, such as "crash"; None while the process runs.
+        leader_time_ms: The time spent as leader during this run; likewise for the other roles.
+    """
+
+    start_time: Text = ""
+    start_time_unix: BoundedInt | None = None
+    end_time: Text | None = None
+    end_time_unix: BoundedInt | None = None
+    duration_ms: BoundedInt | None = None
+    duration_str: Text | None = None
+    end_reason: Text | None = None
+    leader_time_ms: BoundedInt | None = None
+    leader_time_str: Text | None = None
+    follower_time_ms: BoundedInt | None = None
+    follower_time_str: Text | None = None
+    candidate_time_ms: BoundedInt | None = None
+    candidate_time_str: Text | None = None
+    elections: BoundedInt | None = None
+    terms_served: BoundedInt | None = None
+
+
+class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.5).
+
+    Attributes:
+        count: The number of samples, which can exceed those that the other fields cover. If it is 0, the latencies are
+            not measurements.
+        avg_value_ms: The mean. From the Go gateway, it also covers only the last 100 samples, as do minimum and
+            maximum.
+        last_error_unix: The time of the last failed RPC, in seconds since the epoch; None if not reported.
+    """
+
+    count: BoundedInt
+    avg_value_ms: float
+    min_value_ms: float
+    max_value_ms: float
+    p50_value_ms: float | None = None
+    p90_value_ms: float | None = None
+    p99_value_ms: float | None = None
+    last_value_ms: float | None = None
+    std_dev_ms: float | None = None
+    error_count: BoundedInt | None = None
+    last_error_unix: BoundedInt | None = None
+
+
+class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
+    """Latency of all RPCs to one peer (wire.md §3.5).
+
+    Attributes:
+        address: The peer's Raft address as `host:port`, not its HTTP address; "" if unknown.
+        aggregated: The statistics over all kinds of RPC.
+        last_contact: The time of the last contact in RFC 3339; `0001-01-01T00:00:00Z` for never.
+        last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
+        reachable: The Go gateway reports False after three errors in a row.
+        connection_healthy: Like `reachable`, but also requires contact within the last 30 s.
+    """
+
+    peer_id: Text
+    address: Text = ""
+    append_entries: Stats | None = None
+    request_vote: Stats | None = None
+    install_snapshot: Stats | None = None
+    aggregated: Stats | None = None
+    last_contact: Text | None = None
+    last_contact_unix: BoundedInt | None = None
+    reachable: bool | None = None
+    consecutive_errors: BoundedInt | None = None
+    connection_healthy: bool | None = None
+
+
+class StatusPeerLatency(Struct, frozen=True, gc=False):
+    """The latency of a peer in the Go gateway's status (wire.md §3.1).
+
+    Attributes:
+        avg_latency_ms: The mean of the last 100 samples per kind of RPC. Minimum, maximum and percentiles cover the
+            same samples. As in all fields, None means not reported.
+        last_latency_ms: The latency of the last vote or snapshot RPC if there was one, not of the last heartbeat.
+        sample_count: The number of samples since the process started.
+        error_rate: The fraction of failed RPCs, from 0 to 1. It stays 0 if no RPC has ever succeeded.
+        last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
+        reachable: The Go gateway reports False after three errors in a row.
+        connection_healthy: Like `reachable`, but also requires contact within the last 30 s.
+    """
+
+    avg_latency_ms: float | None = None
+    min_latency_ms: float | None = None
+    max_latency_ms: float | None = None
+    p50_latency_ms: float | None = None
+    p90_latency_ms: float | None = None
+    p99_latency_ms: float | None = None
+    last_latency_ms: float | None = None
+    sample_count: BoundedInt | None = None
+    error_count: BoundedInt | None = None
+    error_rate: float | None = None
+    last_contact_unix: BoundedInt | None = None
+    reachable: bool | None = None
+    connection_healthy: bool | None = None
+    consecutive_errors: BoundedInt | None = None
+
+
+class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
+    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0.
+
+    Attributes:
+        id: The peer's node ID, such as "node-1".
+        address: The peer's Raft address as `host:port`, not its HTTP address; "" if unknown.
+    """
+
+    id: Text
+    address: Text = ""
+    match_index: BoundedInt | None = None
+    next_index: BoundedInt | None = None
+    latency: StatusPeerLatency | None = None
+
+
+class StatusNode(Struct, frozen=True, gc=False):
+    """The `node` part of the Go gateway's status: the node's own id, role (`state`, such as `Leader`) and term."""
+
+    id: Text
+    state: Text | None = None
+    term: BoundedInt | None = None
+
+
+class StatusLeader(Struct, frozen=True, gc=False):
+    """The Go gateway's `leader` part; the id is empty on every node but the leader itself.
+
+    Attributes:
+        address: The leader's Raft address as `host:port`, not its HTTP address; "" if unknown.
+        is_leader: Whether the reporting node is the leader.
+    """
+
+    id: Text = ""
+    address: Text = ""
+    is_leader: bool = False
+
+
+class StatusIndices(Struct, frozen=True, gc=False):
+    """The `indices` part of the Go gateway's status: the node's position in the Raft log.
+
+    `last_log` and `last_log_term` are the index and the term of the last entry. 0 means none yet, and None unknown.
+    """
+
+    last_log: BoundedInt | None = None
+    last_log_term: BoundedInt | None = None
+    commit_index: BoundedInt | None = None
+    applied_index: BoundedInt | None = None
+
+
+class StatusClusterHealth(Struct, frozen=True, gc=False):
+    """How many peers are healthy according to the Go gateway. Removed peers are still counted.
+
+    Attributes:
+        avg_cluster_latency_ms: The mean latency of this node's RPCs to its peers. As in all fields, None means not
+            reported.
+        cluster_error_rate: The fraction of these RPCs that failed, from 0 to 1.
+    """
+
+    healthy_peers: BoundedInt | None = None
+    unhealthy_peers: BoundedInt | None = None
+    total_peers: BoundedInt | None = None
+    avg_cluster_latency_ms: float | None = None
+    max_cluster_latency_ms: float | None = None
+    cluster_error_rate: float | None = None
+
+
+class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The Go gateway's uptime statistics (wire.md §3.5). Its status has only some of them.
+
+    Attributes:
+        current_session_start: When the current session (run of the process) began. It is in RFC 3339, like
+            `last_restart`, `last_crash` and `first_tracked_time`. As in all fields, None means not reported.
+        current_uptime_str: Like each `*_str` field, the matching `*_ms` duration as text, such as `1d4h5s`.
+        uptime_percentage_24h: From 0 to 100, like the other percentages.
+        leadership_ratio: The fraction of the uptime spent as leader, from 0 to 1.
+        total_elections: The number of elections that this node won.
+        mtbf_ms: The mean time between failures.
+    """
+
+    current_uptime_ms: BoundedInt
+    current_session_start: Text | None = None
+    current_uptime_str: Text | None = None
+    total_sessions: BoundedInt | None = None
+    total_uptime_ms: BoundedInt | None = None
+    total_uptime_str: Text | None = None
+    total_downtime_ms: BoundedInt | None = None
+    total_downtime_str: Text | None = None
+    longest_session_ms: BoundedInt | None = None
+    longest_session_str: Text | None = None
+    shortest_session_ms: BoundedInt | None = None
+    shortest_session_str: Text | None = None
+    average_session_ms: BoundedInt | None = None
+    average_session_str: Text | None = None
+    uptime_percentage_24h: float | None = None
+    uptime_percentage_7d: float | None = None
+    uptime_percentage_30d: float | None = None
+    uptime_percentage_all: float | None = None
+    total_leader_time_ms: BoundedInt | None = None
+    total_leader_time_str: Text | None = None
+    total_follower_time_ms: BoundedInt | None = None
+    total_follower_time_str: Text | None = None
+    total_candidate_time_ms: BoundedInt | None = None
+    total_candidate_time_str: Text | None = None
+    leadership_ratio: float | None = None
+    total_elections: BoundedInt | None = None
+    total_terms_as_leader: BoundedInt | None = None
+    total_restarts: BoundedInt | None = None
+    total_crashes: BoundedInt | None = None
+    last_restart: Text | None = None
+    last_crash: Text | None = None
+    mtbf_ms: BoundedInt | None = None
+    mtbf_str: Text | None = None
+    first_tracked_time: Text | None = None
+
+    def to_uptime(self) -> "Uptime":
+        """Return an `Uptime` with the current uptime and the totals, and with this object as its `statistics`."""
+        total_ms = self.total_uptime_ms
+        return Uptime(
+            format_duration(self.current_uptime_ms * NS_PER_MS),
+            self.total_sessions,
+            None if total_ms is None else format_duration(total_ms * NS_PER_MS),
+            self,
+        )
+
+
+class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
+    """Uptime of one node (guide, "Uptime Update"). None means not reported.
+
+    Attributes:
+        current_uptime: The uptime of the running process as a Go duration, such as `1m20.5s`.
+        total_sessions: How many times the process has run.
+        total_uptime: The uptime of all runs, in the same format.
+        statistics: The details that only the Go gateway sends.
+    """
+
+    current_uptime: Text
+    total_sessions: BoundedInt | None = None
+    total_uptime: Text | None = None
+    statistics: UptimeStatistics | None = None
+
+    @property
+    def current_ns(self) -> int | None:
+        """Uptime of the running process in nanoseconds; None if the text is not a duration."""
+        if self.statistics is not None:
+            return self.statistics.current_uptime_ms * NS_PER_MS
+        return parse_duration(self.current_uptime)
+
+    @property
+    def total_ns(self) -> int | None:
+        """Uptime of all sessions in nanoseconds; None if it is unknown."""
+        if self.statistics is not None and self.statistics.total_uptime_ms is not None:
+            return self.statistics.total_uptime_ms * NS_PER_MS
+        return parse_duration(self.total_uptime or "")
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `current_uptime`, `total_uptime` (duration texts) and `total_sessions`."""
+        return {
+            "current_uptime": self.current_uptime,
+            "total_sessions": self.total_sessions,
+            "total_uptime": self.total_uptime,
+        }
+
+
+class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
+    """All runs of a node's process, as REST reports them. Lists are oldest first (wire.md §5)."""
+
+    node_id: Text = ""
+    events: Annotated[tuple[UptimeEvent, ...], Meta(max_length=MAX_ITEMS)] = ()
+    stats: UptimeStatistics | None = None
+    recent_sessions: Annotated[tuple[UptimeSession, ...], Meta(max_length=MAX_ITEMS)] = ()
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object whose only key, `events`, has the number of events."""
+        return {"events": len(self.events)}
+
+
+class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The Go gateway's snapshot statistics (wire.md §3.5). Its status has only some of them.
+
+    Attributes:
+        latest_snapshot_id: `<term>-<index>`, such as "1-41". As in all fields, None means not reported.
+        latest_snapshot_size: In bytes, like the other sizes.
+        latest_snapshot_time: In RFC 3339. `latest_snapshot_time_unix` is in seconds since the epoch.
+        latest_snapshot_age: A Go duration such as `14s`, like `time_since_last_snapshot`; "" without a snapshot.
+        last_creation_time_ms: How long the last snapshot took to create. All `*_time_ms` fields are durations.
+        snapshot_interval: The configured interval as a Go duration, such as `5m0s`.
+    """
+
+    has_snapshot: bool
+    latest_snapshot_id: Text | None = None
+    latest_snapshot_index: BoundedInt | None = None
+    latest_snapshot_term: BoundedInt | None = None
+    latest_snapshot_size: BoundedInt | None = None
+    latest_snapshot_time: Text | None = None
+    latest_snapshot_time_unix: BoundedInt | None = None
+    latest_snapshot_age_ms: BoundedInt | None = None
+    latest_snapshot_age: Text | None = None
+    total_snapshots: BoundedInt | None = None
+    total_snapshots_created: BoundedInt | None = None
+    total_snapshots_received: BoundedInt | None = None
+    total_restores: BoundedInt | None = None
+    total_bytes_written: BoundedInt | None = None
+    total_entries_compacted: BoundedInt | None = None
+    failed_creations: BoundedInt | None = None
+    failed_restores: BoundedInt | None = None
+    avg_snapshot_size: BoundedInt | float | None = None
+    largest_snapshot_size: BoundedInt | None = None
+    avg_creation_time_ms: BoundedInt | float | None = None
+    max_creation_time_ms: BoundedInt | float | None = None
+    last_creation_time_ms: BoundedInt | float | None = None
+    avg_restore_time_ms: BoundedInt | float | None = None
+    last_restore_time_ms: BoundedInt | float | None = None
+    snapshot_interval_ms: BoundedInt | None = None
+    snapshot_interval: Text | None = None
+    snapshot_threshold: BoundedInt | None = None
+    retention_count: BoundedInt | None = None
+    time_since_last_snapshot_ms: BoundedInt | None = None
+    time_since_last_snapshot: Text | None = None
+    snapshots_on_disk: BoundedInt | None = None
+
+    def latest(self) -> "Snapshot":
+        """Return the latest snapshot, with this object as its `statistics`. Its index is None if there is none yet."""
+        if not self.has_snapshot:
+            return Snapshot(None, statistics=self)
+        return Snapshot(
+            index=self.latest_snapshot_index,
+            term=self.latest_snapshot_term,
+            size_bytes=self.latest_snapshot_size,
+            duration_ms=self.last_creation_time_ms,
+            statistics=self,
+        )
+
+
+class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
+    """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet.
+
+    Attributes:
+        duration_ms: How long the snapshot took to create; None if not reported.
+    """
+
+    index: BoundedInt | None
+    term: BoundedInt | None = None
+    size_bytes: BoundedInt | None = None
+    duration_ms: BoundedInt | float | None = None
+    statistics: SnapshotStatistics | None = None
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `index`, `term`, `size_bytes` and `duration_ms`; unknown values are None."""
+        return {
+            "index": self.index,
+            "term": self.term,
+            "size_bytes": self.size_bytes,
+            "duration_ms": self.duration_ms,
+        }
+
+
+DISTRIBUTIONS: Final = ("histogram", "summary")
+MEAN_OBSERVATIONS: Final = 100
+
+
+class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
+    """One custom metric.
+
+    Attributes:
+        type: "counter", "gauge", "histogram", "summary", or any other text that the server sends.
+        value: The current value, in the metric's own unit. For a histogram or a summary, the number of observations.
+        help: The server's description of the metric; "" if there is none.
+        name: The metric's name; None if the server sends it only as the key of this object.
+        labels: The label values by label name, such as `{"svc": "api"}`; None if not reported.
+        buckets: The upper bounds of a histogram's buckets, not their counts; None if not reported.
+        created_at: When the metric was created, in RFC 3339; None if not reported.
+        updated_at: When the metric was last updated, in RFC 3339; None if not reported.
+        observations: The latest observed values of a histogram, oldest first; None if the server does not list them.
+        sum: The sum of all observations of a histogram or a summary; None if not reported.
+    """
+
+    type: Text
+    value: BoundedInt | float
+    help: Text = ""
+    name: Text | None = None
+    labels: Annotated[dict[str, Text], Meta(max_length=MAX_LABELS)] | None = None
+    buckets: Annotated[tuple[float, ...], Meta(max_length=MAX_ITEMS)] | None = None
+    created_at: Text | None = None
+    updated_at: Text | None = None
+    observations: Annotated[tuple[float, ...], Meta(max_length=MAX_ITEMS)] | None = None
+    sum: float | None = None
+
+    @property
+    def is_distribution(self) -> bool:
+        """Whether the metric is a histogram or a summary, so that `value` is its number of observations."""
+        return self.type in DISTRIBUTIONS
+
+    def mean(self, before: "Metric | None") -> float | None:
+        """Return the mean of the latest observations; None if there are no new ones, or the mean is not finite.
+
+        If the metric lists its observations, the last `MEAN_OBSERVATIONS` count. Otherwise its sum and count are used.
+
+        Args:
+            before: The previous report of this metric, if any. A sum without it covers no known time, and has no mean.
+        """
+        if before is not None and (before.value, before.observations) == (self.value, self.observations):
+            return None
+        latest = (self.observations or ())[-MEAN_OBSERVATIONS:]
+        total, count = sum(latest), float(len(latest))
+        if not latest and self.sum is not None and before is not None and before.sum is not None:
+            total, count = self.sum - before.sum, self.value - before.value
+        return total / count if count >= 1 and math.isfinite(total) else None
+
+
+class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
+    """All custom metrics, as the Go gateway sends them (wire.md §3.3)."""
+
+    metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
+    total_metrics: BoundedInt
+    counter_metrics: BoundedInt | None = None
+    gauge_metrics: BoundedInt | None = None
+    histogram_metrics: BoundedInt | None = None
+
+
+class Status(Body, frozen=True, gc=False, omit_defaults=True):
+    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1).
+
+    Attributes:
+        state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown". As in all fields, None means not
+            reported.
+        leader: The leader's node ID, or the Go gateway's object; `leader_id` reads both. An empty ID means unknown, not
+            that there is no leader.
+        peers: The other members in any order, as node IDs or the Go gateway's objects; `peer_ids` reads both.
+        snapshot_last: The last log index in the latest snapshot.
+        uptime: The uptime of the process as a Go duration, such as `1m20.5s`.
+    """
+
+    node_id: Text = ""
+    state: Text | None = None
+    term: BoundedInt | None = None
+    commit_index: BoundedInt | None = None
+    last_applied: BoundedInt | None = None
+    leader: Text | StatusLeader | None = None
+    peers: Annotated[tuple[Text | StatusPeer, ...], Meta(max_length=MAX_MEMBERS - 1)] | None = None
+    snapshot_last: BoundedInt | None = None
+    node: StatusNode | None = None
+    indices: StatusIndices | None = None
+    uptime: Text | None = None
+    uptime_stats: UptimeStatistics | None = None
+    cluster_health: StatusClusterHealth | None = None
+    snapshot: SnapshotStatistics | None = None
+    custom_metrics: MetricsTable | None = None
+
+    def flattened(self) -> "Status":
+        """Return the status with the documented fields filled from the Go gateway's nested ones (wire.md §3.1)."""
+        node, indices, snapshot = self.node, self.indices, self.snapshot
+        if node is None:
+            return self
+        commit_index, last_applied, snapshot_last = self.commit_index, self.last_applied, self.snapshot_last
+        if indices is not None:
+            commit_index = indices.commit_index if indices.commit_index is not None else commit_index
+            last_applied = indices.applied_index if indices.applied_index is not None else last_applied
+        if snapshot is not None and snapshot.has_snapshot:
+            snapshot_last = snapshot.latest_snapshot_index
+        return replace(
+            self,
+            node_id=node.id,
+            state=node.state if node.state is not None else self.state,
+            term=node.term if node.term is not None else self.term,
+            commit_index=commit_index,
+            last_applied=last_applied,
+            snapshot_last=snapshot_last,
+        )
+
+    @property
+    def leader_id(self) -> str | None:
+        """The leader's id; None if this node does not know it, which does not mean that there is no leader."""
+        leader = self.leader
+        name = leader.id if isinstance(leader, StatusLeader) else leader
+        # With numbers as ids, these stand for none.
+        is_none = name in ("0", "-1") and name not in (self.node_id, *(self.peer_ids or ()))
+        return None if is_none else name or None
+
+    @property
+    def peer_ids(self) -> tuple[str, ...] | None:
+        """Ids of the other members, sorted; None if they are unknown."""
+        if self.peers is None:
+            return None
+        return tuple(sorted_names(peer if isinstance(peer, str) else peer.id for peer in self.peers))
+
+    @property
+    def peer_details(self) -> tuple[StatusPeer, ...]:
+        """Details of each peer, sorted by id. Only the Go gateway reports them."""
+        peers = [peer for peer in self.peers or () if not isinstance(peer, str)]
+        return tuple(sorted(peers, key=lambda peer: peer.id)) if peers else ()
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.
+
+        `leader` is an id, and `peers` is a sorted list of ids. Unknown values are None.
+        """
+        return {
+            "node_id": self.node_id,
+            "state": self.state,
+            "term": self.term,
+            "commit_index": self.commit_index,
+            "last_applied": self.last_applied,
+            "leader": self.leader_id,
+            "peers": None if self.peer_ids is None else list(self.peer_ids),
+        }
+
+
+class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
+    """A role change of the gateway's node. `old_state` "" and `term` 0 mean unknown.
+
+    Attributes:
+        new_state: The new Raft role, such as "Follower", "Candidate" or "Leader".
+    """
+
+    old_state: Text
+    new_state: Text
+    term: BoundedInt
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `old_state`, `new_state` and `term`. An unknown old state or term is None."""
+        return {"old_state": self.old_state or None, "new_state": self.new_state, "term": self.term or None}
+
+
+class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
+    """A peer added to the cluster or removed from it (guide, "Peer Change"; wire.md §3.2).
+
+    Attributes:
+        peer_id: The peer's node id.
+        event_type: What happened, such as "added" or "removed".
+        peer_address: The peer's address; None if unknown.
+        event: Another dialect's name for `event_type`. Decoding copies the value there.
+        action: A third name for `event_type`, which is copied likewise.
+        address: Another dialect's name for `peer_address`, which is copied likewise.
+    """
+
+    peer_id: Text
+    event_type: Text = ""
+    peer_address: Text | None = None
+    event: Text | None = None
+    action: Text | None = None
+    address: Text | None = None
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `event_type`, `peer_id` and `peer_address` (None if unknown)."""
+        return {"event_type": self.event_type, "peer_id": self.peer_id, "peer_address": self.peer_address or None}
+
+
+class HealthSummary(Struct, frozen=True, gc=False):
+    """How many peers respond, in the REST response for latency (wire.md §5)."""
+
+    healthy: BoundedInt
+    unhealthy: BoundedInt
+    total: BoundedInt
+
+
+class Latency(Body, frozen=True, gc=False, omit_defaults=True):
+    """Latency of the RPCs that one node sends: by kind of RPC, by peer, and in total, as far as it is known.
+
+    Attributes:
+        aggregated: The statistics over all peers by kind of RPC, such as "append_entries"; None if not reported.
+        peers: The latency by the peer's node ID; None if not reported.
+        total: The statistics over all peers and kinds; None if not reported.
+    """
+
+    aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
+    peers: Annotated[dict[str, PeerLatency], Meta(max_length=MAX_MEMBERS)] | None = None
+    total: Stats | None = None
+    health_summary: HealthSummary | None = None
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object whose only key, `aggregated`, has the statistics by kind of RPC, or None.
+
+        Each kind has `count`, `avg_value_ms`, `min_value_ms` and `max_value_ms`.
+        """
+        if self.aggregated is None:
+            return {"aggregated": None}
+        keys = ("count", "avg_value_ms", "min_value_ms", "max_value_ms")
+        return {"aggregated": {rpc: {k: getattr(stats, k) for k in keys} for rpc, stats in self.aggregated.items()}}
+
+
+class CustomMetrics(Body, frozen=True, gc=False):
+    """The custom metrics in a message.
+
+    Attributes:
+        metrics: The metrics by name: all of them if `is_complete`, otherwise those that changed.
+        is_complete: Whether a metric that is missing from `metrics` no longer exists.
+        removed: The names of deleted metrics: sent as null, or found by comparing two complete sets.
+    """
+
+    metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
+    is_complete: bool = False
+    removed: tuple[str, ...] = ()
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object that maps each metric's name to its `type`, `help` and `value`."""
+        return {
+            name: {"type": metric.type, "help": metric.help, "value": metric.value}
+            for name, metric in self.metrics.items()
+        }
+
+
+class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
+    """An error of the gateway (guide, "Error"). Its text is only shown, and proves nothing about the node.
+
+    Attributes:
+        error: The text to show; "" if there is none.
+        message: An alternative field for the text. `error_of` copies it to `error` if that is empty.
+        lost: Only from the demo gateway: how many messages the gateway dropped.
+        node_stopped: Only from the demo gateway: the error replaces a status, because the node's process has ended.
+    """
+
+    error: Text = ""
+    message: Text | None = None
+    lost: BoundedInt | None = None
+    node_stopped: bool = False
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object whose only key, `error`, has the server's text."""
+        return {"error": self.error}
+
+
+class Pong(Body, frozen=True, gc=False):
+    """The response to a JSON ping. It has no body."""
+
+    def record(self) -> None:
+        return None
+
+
+class Unknown(Body, frozen=True, gc=False):
+    """A message of an unknown type.
+
+    Attributes:
+        raw: The JSON text of the whole message, not only of its `data`.
+    """
+
+    raw: str
+
+    def record(self) -> Any:
+        """Return the `data` of the message, whatever it is; None if there is none."""
+        try:
+            message = msgspec.json.decode(self.raw)
+        except (msgspec.MsgspecError, RecursionError, UnicodeError):
+            return None
+        return message.get("data") if isinstance(message, dict) else None
+
+
+class Malformed(Body, frozen=True, gc=False):
+    """A frame that is not a message, or a message whose body lacks what its type requires.
+
+    `reason` says why decoding failed, such as `nested too deeply`. `raw` is the received text, and `message_type` its
+    `type`, if it has a known one.
+    """
+
+    reason: str
+    raw: str
+    message_type: str = ""
+
+    def record(self) -> dict[str, object]:
+        """Return a JSON object with `reason` (why decoding failed) and `raw` (the received text)."""
+        return {"reason": self.reason, "raw": self.raw}
+
+
+class DecodedFrame(Struct, frozen=True, gc=False):
+    """A text frame, whatever its dialect.
+
+    Attributes:
+        type: The message type as received; "" if there is none.
+        timestamp: The timestamp as received; "" if there is none.
+        body: The decoded `data`, or `Unknown` or `Malformed`.
+        boot: Identifies the run of the gateway. Only the demo gateway sends it, like `seq` and `prev`.
+        seq: The number of this message.
+        prev: The number of the previous message. If it is not the last received `seq`, messages were lost.
+        unread: The paths of the parts that had a wrong type or were too large, and are left out.
+        simulated: Only from the demo gateway: the cluster is a simulation.
+        inferred: Only from our gateway: it inferred the message from what the nodes of a real cluster report.
+    """
+
+    type: str
+    timestamp: str
+    body: Body
+    boot: str | None = None
+    seq: BoundedInt | None = None
+    prev: BoundedInt | None = None
+    unread: tuple[str, ...] = ()
+    simulated: bool = False
+    inferred: bool = False
+
+
+class Envelope(Struct, frozen=True, gc=False, kw_only=True):
+    """The fields of a message except its type and its body. Each has its default if the gateway does not send it.
+
+    Attributes:
+        timestamp: The gateway's time of the message, as unparsed text.
+        boot: The ID of the gateway's process.
+        seq: The number of this message within that process.
+        prev: The `seq` of the previous message for this client, which reveals lost messages.
+        simulated: The message is about a simulated cluster.
+        inferred: The gateway has inferred the message; the node did not send it.
+    """
+
+    timestamp: str = ""
+    boot: str | None = None
+    seq: BoundedInt | None = None
+    prev: BoundedInt | None = None
+    simulated: bool = False
+    inferred: bool = False

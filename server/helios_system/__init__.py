@@ -1,0 +1,1 @@
+"""Tasks, file ownership and differences between systems, for the gateway and the app."""

@@ -1,0 +1,294 @@
+"""The headline: what is wrong, at which node, since when, and what it means for writes."""
+
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+from PySide6.QtCore import QEvent, QObject, QPoint
+from PySide6.QtGui import QAccessible, QColor, QPaintEvent, QRegion
+from PySide6.QtWidgets import QApplication, QWidget
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import ListedMember
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.qt.status.header import Header, headline_of
+from helios_desktop.qt.style import measures
+from helios_desktop.qt.style.theme import DARK, LIGHT, apply_style_sheet
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.labels import Symbol
+from helios_gateway.simulation.engine.faults import Add, Start, Stop
+from helios_protocol.timestamps import NS
+from tests.qt.simulated import SimulatedFake
+from tests.qt.user import click
+from tests.support.fakes import FakeCluster, FakeDemo, SpyMonitor, show
+from tests.support.recordings import begin, written
+from tests.tools.gallery.clusters import GalleryCluster
+from tests.tools.gallery.states import EC2
+
+
+@pytest.fixture
+def header(qtbot: QtBot, view: ViewContext) -> Header:
+    """Give a header that is shown."""
+    made = Header(view)
+    view.source_changed.connect(made.refresh)  # as the window does
+    qtbot.addWidget(made)
+    made.resize(1280, made.height())
+    made.show()
+    return made
+
+
+def go_on(fake: FakeCluster, seconds: int, *lost: str) -> None:
+    """Let time go by, with statuses of all nodes but these."""
+    for second in range(seconds):
+        fake.wait(1)
+        if second % 5 == 4:
+            for node in {"node1", "node2", "node3"} - set(lost):
+                fake.status(node, commit=104_221 + round(fake.now_s))
+
+
+@pytest.mark.slow
+async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
+    made = SimulatedFake()
+    await made.run(20)
+    show(view, made.fake.monitor)
+    follower = next(node for node in made.cluster.members() if node != made.leader)
+    found = []
+    for fault in (Add(), Stop(follower), Start(follower)):
+        await made.fault(fault)
+        for _second in range(15):
+            await made.run(1)
+            header.refresh()
+            found.append(header.headline.text)
+    assert set(found) - {f"{made.leader} is leader in term 1"} == {"Healthy", f"{follower} is down"}
+
+
+def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    go_on(live, 60)
+    header.refresh()
+    assert header.headline.text == "Healthy"
+    assert header.headline.duration.startswith("for ")
+    assert header.headline.sentence.startswith("node1 is leader. Writes work")
+    assert header.accessibleName().startswith("Healthy")
+    assert header.accessibleDescription() == header.headline.sentence
+    assert "node1 is leader" in header.toolTip()
+    assert not header.why.isVisible()
+    assert header.badge.text() == "DEMO"
+
+
+def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None:
+    health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", since_ns=50 * NS)
+    assert headline_of(ClusterState(), health, None, 60 * NS).duration == "10\xa0s"
+    assert headline_of(ClusterState(), replace(health, since_ns=None), None, 60 * NS).duration == ""
+
+
+def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
+    header: Header, view: ViewContext, live: FakeCluster
+) -> None:
+    show(view, live.monitor)
+    for node in ("node1", "node2", "node3"):
+        retry_ns = live.now_ns + 90 * NS
+        live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
+    live.wait(42)
+    header.refresh()
+    assert (header.headline.text, header.headline.duration) == ("Lost the connection to all nodes", "42\xa0s")
+    assert "It is unknown whether writes work." in header.headline.sentence
+    assert header.reconnect.isVisible()
+    assert header.wait.text() == "Attempt 5 in 48\xa0s"
+
+
+def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, fake: FakeCluster) -> None:
+    for node in ("node1", "node2"):
+        fake.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    show(view, fake.monitor)
+    header.refresh()
+    assert header.sign_in.isVisible()
+    assert not header.reconnect.isVisible()
+    assert not header.wait.isVisible()
+
+
+def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    heights = {header.height()}
+    for theme in (DARK, LIGHT):
+        view.set_appearance(theme, TimeStyle.LOCAL)
+        show(view, live.monitor)
+        header.refresh()
+        heights.add(header.height())
+    live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    header.refresh()
+    assert heights | {header.height()} == {100}
+
+
+@pytest.mark.parametrize("width", [640, 700, 800])
+def test_time_of_a_pause_is_not_cut_in_a_small_window(
+    header: Header, view: ViewContext, live: FakeCluster, width: int
+) -> None:
+    show(view, live.monitor)
+    view.navigator.pause()
+    header.resize(width, header.height())
+    QApplication.processEvents()
+    assert header.time.text() == "22:13:20"
+    assert ":" in header.live.text()
+    assert header.live.width() == header.live.sizeHint().width()
+
+
+def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    go_on(live, 30)
+    view.show_periods(())
+    view.navigator.pause()
+    header.refresh()
+    before = header.headline
+    live.wait(60)
+    header.refresh()
+    assert header.headline == before
+    assert (header.time.text()[:10], header.live.text()) == ("as it was ", "Now: Unknown")
+    view.navigator.go_live()
+    header.refresh()
+    assert header.headline.text == "Unknown"
+
+
+class PaintedRegion(QObject):
+    """What was painted of a widget since this was installed."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.region = QRegion()
+
+    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
+        """Add what is painted."""
+        if isinstance(event, QPaintEvent):
+            self.region += event.region()
+        return False
+
+
+async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
+    header: Header, view: ViewContext, tmp_path: Path
+) -> None:
+    fake = await begin(tmp_path / "calm.journal")
+    fake.go_live()
+    go_on(fake, 40)
+    replay = await open_replay(await written(fake), fake.monitor.config)
+    show(view, fake.monitor)
+    header.refresh()
+    QApplication.processEvents()
+    painted = PaintedRegion()
+    header.installEventFilter(painted)
+    show(view, None)
+    show(view, replay)
+    header.refresh()
+    QApplication.processEvents()
+    assert header.badge.text() == "DEMO RECORDING"
+    assert painted.region.contains(QPoint(header.width() // 2, 2))
+    assert not header.live.isVisible()
+    show(view, fake.monitor)
+    assert header.live.isVisible()
+    await fake.monitor.close_recording()
+
+
+def test_warning_is_shown_while_certificates_are_not_verified(header: Header, view: ViewContext) -> None:
+    for skips_verify in (True, False):
+        config = ClusterConfig(
+            "Test", (parse_address("etcds://one"),), Credentials(), tls=Tls(skips_verify=skips_verify)
+        )
+        show(view, SpyMonitor(config, lambda: NS))
+        assert header.insecure.isVisible() is skips_verify
+
+
+def test_headline_drops_the_domain_that_all_members_share() -> None:
+    names = [f"ip-10-0-{number}.eu-west-1.compute.internal" for number in (1, 2)]
+    state = ClusterState(members={name: ListedMember(name) for name in names})
+    health = ClusterHealth(headline=f"{names[0]} is down", detail=f"Writes work on {names[1]}.")
+    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is down", "", "Writes work on ip-10-0-2.", "")
+
+
+async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
+    cluster = GalleryCluster(*EC2)
+    await cluster.run(12)
+    show(view, cluster.fake.monitor)
+    assert header.domain.text() == "*.eu-west-1.compute.internal"
+    assert "compute" not in header.headline.sentence
+
+
+def test_cluster_that_was_just_opened_is_connecting(header: Header, view: ViewContext) -> None:
+    show(view, SpyMonitor(ClusterConfig("Test", (parse_address("etcd://one"),), Credentials()), lambda: NS))
+    assert header.live.text() == "Connecting"
+
+
+def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
+    header: Header, view: ViewContext, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(measures, "text_scale", lambda: 1.5)
+    show(view, live.monitor)
+    header.resize(1300, header.height())
+    title = header.heading.title
+    assert (title.font().pixelSize(), header.height()) == (42, 150)
+    assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text
+
+
+def fill_of(header: Header, part: QWidget) -> QColor:
+    """Return the colour behind the text of a part of the header."""
+    QApplication.sendPostedEvents()
+    return header.grab().toImage().pixelColor(part.mapTo(header, QPoint(3, part.height() // 2)))
+
+
+def test_top_bar_cannot_be_taken_for_the_present_during_a_pause(
+    header: Header, view: ViewContext, live: FakeCluster
+) -> None:
+    stop, pause = ToolButton("Stop the leader"), header.pause
+    header.add_demo_buttons(ToolButton("Other faults…"), stop)
+    apply_style_sheet(header, DARK)
+    view.time_changed.connect(header.refresh)
+    show(view, live.monitor, FakeDemo())
+    go_on(live, 30, "node3")
+    click(pause)
+    assert (pause.text(), pause.toolTip()) == ("Go live", "")
+    assert (header.time.isVisible(), stop.isVisible()) == (True, False)
+    assert (fill_of(header, header.cluster), fill_of(header, pause)) == (DARK.accent_fill, DARK.on_accent)
+    assert header.live.toolTip().startswith("Now: node3 is not responding.")
+    assert header.live.property("health") == Health.DEGRADED
+
+    go_on(live, 30)
+    click(pause)
+    assert (pause.text(), pause.icon().isNull()) == ("Pause", False)
+    assert "Recording continues" in pause.toolTip()
+    assert (header.time.isVisible(), stop.isVisible()) == (False, True)
+    assert fill_of(header, header.cluster) == fill_of(header, header.live) != DARK.accent_fill
+    assert "Nothing is recorded." in header.live.toolTip()
+    assert header.live.property("health") == Health.HEALTHY
+
+
+def test_selected_time_gets_its_day_after_midnight(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    view.navigator.pause()
+    header.refresh()
+    assert header.time.text() == "as it was at 22:13:20"
+    assert "2023-11-14 22:13:20.000 UTC" in header.time.toolTip()
+    live.now_s += 2 * 3_600
+    header.refresh()
+    assert "14" in header.time.text()
+
+
+def test_time_that_was_not_recorded_has_no_health_symbol(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    (symbol,) = header.heading.findChildren(Symbol)
+    assert symbol.isVisible()
+    view.navigator.select_time(live.now_ns - 60 * NS)
+    header.refresh()
+    assert (header.headline.text, symbol.isVisible()) == ("Nothing was recorded", False)
+
+
+def test_one_lost_member_offers_why_and_not_to_reconnect(header: Header, view: ViewContext, live: FakeCluster) -> None:
+    live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    go_on(live, 30, "node3")
+    show(view, live.monitor)
+    assert (header.why.isVisible(), header.reconnect.isVisible()) == (True, False)

@@ -1,0 +1,30 @@
+"""Which other recorders count as alive."""
+
+import pytest
+
+from helios_desktop.service.recorder.nats.coordinator import Peers
+from helios_desktop.service.recorder.nats.division import Presence, Standing
+from helios_desktop.service.recorder.nats.storage import pack
+
+pytestmark = pytest.mark.slow
+
+ALIVE = pack(Presence("same", {"orders": Standing()}))
+
+
+def test_silent_recorder_expires_but_not_because_the_reader_was_stalled() -> None:
+    peers = Peers()
+    peers.renew("a", ALIVE, 0)
+    for now_s in (0, 1, 60, 61):
+        peers.expire(now_s)
+    assert "a" in peers.live
+    peers.expire(62)
+    assert not peers.live
+
+
+@pytest.mark.parametrize("data", [b"", b"damaged", pack([]), pack({"configuration": "same", "watched": {"orders": 1}})])
+def test_recorder_with_a_deleted_or_damaged_key_is_not_relied_on(data: bytes) -> None:
+    peers = Peers()
+    peers.renew("a", ALIVE, 0)
+    peers.changed.clear()
+    peers.renew("a", data, 1)
+    assert (peers.live, peers.changed) == ({}, {"orders"})

@@ -1,0 +1,29 @@
+"""What a recorder accepts of a shared notification log, and of its own old one."""
+
+import pytest
+
+from helios_desktop.core.alerts.channels import AlertChannel, Notification
+from helios_desktop.core.alerts.notification_log import KEPT_ENTRIES, SentAlert, ended, merged, with_delivery
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.service.recorder.nats.shared_alerts import _read, is_finished, outdated
+from helios_desktop.service.recorder.nats.storage import SharingError, pack
+
+pytestmark = pytest.mark.slow
+
+
+def entry(since_ns: int) -> SentAlert:
+    return SentAlert("incident", "", Notification("orders", "", str(since_ns), Severity.WARNING, "Down.", since_ns))
+
+
+def test_old_alert_that_the_shared_log_has_forgotten_is_not_ended_again() -> None:
+    own = {str(at_ns): with_delivery(entry(at_ns), AlertChannel.WEBHOOK, entry(at_ns).active) for at_ns in (1, 999)}
+    shared = {str(at_ns): ended(entry(at_ns), "Up.", at_ns) for at_ns in range(10, 10 + KEPT_ENTRIES)}
+    assert [is_finished(found) for found in merged(own, outdated(own, shared)).values()] == [True, False]
+    shared.popitem()
+    assert not outdated(own, shared), "a log that has forgotten nothing never had the entry"
+
+
+@pytest.mark.parametrize("log", [{"another": entry(1)}, {str(2**62): entry(2**62)}])
+def test_impossible_entry_is_rejected(log: dict[str, SentAlert]) -> None:
+    with pytest.raises(SharingError):
+        _read(pack(log))

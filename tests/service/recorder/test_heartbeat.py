@@ -1,0 +1,63 @@
+"""The heartbeat, over a real HTTP server, with seconds that the test counts."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
+
+import pytest
+from aiohttp import web
+
+from helios_desktop.core.alerts.channels import send_test
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.service.recorder.heartbeat import send_heartbeats
+from tests.core.alerts.receivers import KEY, Chat
+
+
+@pytest.fixture
+async def switch(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Chat]:
+    monkeypatch.setenv("no_proxy", "*")
+    switch = Chat()
+    async with switch.server:
+        yield switch
+
+
+async def seconds_with_heartbeat(switch: Chat, is_ready: Callable[[int], bool], end: int) -> list[int]:
+    now, seconds = 0, list[int]()
+
+    async def sleep(_seconds: float) -> None:
+        nonlocal now
+        seconds.extend([now] * (len(switch.paths) - len(seconds)))
+        now += 1
+        if now == end:
+            raise asyncio.CancelledError
+
+    with suppress(asyncio.CancelledError):
+        await send_heartbeats(lambda: switch.url, lambda: is_ready(now), sleep)
+    return seconds
+
+
+async def test_heartbeat_is_sent_only_while_ready_and_not_for_a_moment_between_problems(switch: Chat) -> None:
+    seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 100 or now >= 200, 330)
+    assert seconds == [65, 260, 320]
+
+
+async def test_recorder_in_a_crash_loop_sends_no_heartbeat(switch: Chat) -> None:
+    for life_s in (2, 20, 55):
+        assert not await seconds_with_heartbeat(switch, lambda _now: True, life_s)
+
+
+async def test_failed_heartbeat_is_retried_and_logged_once_without_its_url(
+    switch: Chat, caplog: pytest.LogCaptureFixture
+) -> None:
+    switch.responses.extend(web.Response(status=503) for _ in range(2))
+    assert await seconds_with_heartbeat(switch, lambda _now: True, 160) == [60, 70, 80, 140]
+    (logged,) = (record.getMessage() for record in caplog.records if record.name.startswith("helios"))
+    assert "503" in logged
+    assert KEY not in logged
+
+
+async def test_test_alert_sends_no_heartbeat_and_repr_hides_its_url(switch: Chat) -> None:
+    settings = AlertSettings(heartbeat=switch.url)
+    assert await send_test(settings) == ()
+    assert not switch.paths
+    assert KEY not in repr(settings)

@@ -1,0 +1,642 @@
+"""The gateway in front of a real cluster: simulated nodes with a gateway each, which only it connects to."""
+
+import asyncio
+import math
+import re
+import time
+from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager, closing
+from dataclasses import replace
+from io import StringIO
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from helios_desktop.cli.commands.fetch import FetchOptions, fetch
+from helios_desktop.cli.overview import show_overview
+from helios_desktop.core.alerts.channels import Notification
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.history.series_store import new_samples
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search
+from helios_desktop.core.journal.writer import RecordingGap
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, tick
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.feeds import DirectFeed
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import journal_of, watch
+from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.recordings import projection_writer
+from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.helios import connection, timers
+from helios_desktop.core.sources.helios.client import GatewayClient, open_download
+from helios_desktop.core.sources.net.address import short_name
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.core.system.version import program_version
+from helios_desktop.service.config.schema import ClusterSettings
+from helios_desktop.service.overview import simulate
+from helios_desktop.service.recorder import observed_cluster, opening
+from helios_desktop.service.recorder.observed_cluster import ObservedCluster
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.backend import MAIN_NODE, Extras, NodeEvent
+from helios_gateway.gateway import Gateway, GatewayOptions, SourceError
+from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.endpoints import LOGIN_PATHS, RestCall
+from helios_protocol.messages import PeerChange, ServerError
+from helios_protocol.timestamps import NS
+from helios_system.tasks import in_background
+from tests.support.etcd.cluster import free_port
+from tests.support.gateway import log_in, next_of
+from tests.support.journal_checks import check_whole
+from tests.support.monitors import live_monitor, monitoring
+from tests.support.systems import DATA_HOME
+from tests.support.tokens import forgeries
+from tests.support.waiting import until
+
+ADMIN = Credentials("admin", "admin123")
+
+
+class Observed:
+    """A cluster, and the gateway that watches it for others."""
+
+    def __init__(self, nodes: SimulatedCluster, cluster: ObservedCluster, journals: Path) -> None:
+        self.nodes = nodes
+        self.cluster = cluster
+        self.journals = journals
+        self.port = free_port()
+
+    @asynccontextmanager
+    async def serving(self) -> AsyncIterator[Gateway]:
+        """Run the gateway, always on the same port."""
+        options = GatewayOptions(DEMO_ACCOUNTS, port=self.port, limits=Limits(status_s=0.2, latency_s=0.2))
+        gateway = Gateway({"orders": self.cluster}, options)
+        async with gateway.serving():
+            await until(
+                lambda: len(self.cluster.members()) == 3 and all(map(self.cluster.is_running, self.nodes.members()))
+            )
+            yield gateway
+
+    @property
+    def url(self) -> str:
+        """The address of the gateway."""
+        return f"http://127.0.0.1:{self.port}"
+
+
+@pytest.fixture
+async def observed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Observed]:
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+    nodes = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock())
+    options = GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2))
+    gateway = Gateway({"": nodes}, options)
+    async with gateway.serving():
+        addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
+        cluster = ObservedCluster(ClusterConfig("orders", addresses, ADMIN, "PROD"), SettingsFile(tmp_path))
+        yield Observed(nodes, cluster, tmp_path / "helios-desktop" / "journals")
+
+
+def gaps_of(journal: Path) -> list[RecordingGap]:
+    with JournalReader(journal) as reader:
+        return reader.gaps()
+
+
+def types_of(reader: JournalReader) -> list[str]:
+    with reader.snapshot():
+        return [event.type for batch in Search(reader, EventFilter()).events() for event in batch]
+
+
+def watching(url: str) -> AbstractAsyncContextManager[Monitor]:
+    return monitoring(ClusterConfig("Test", (parse_address(url),), ADMIN))
+
+
+@asynccontextmanager
+async def connected(url: str, query: str = "") -> AsyncIterator[aiohttp.ClientWebSocketResponse[bool]]:
+    """Connect as the guide says."""
+    token = await log_in(url)
+    async with aiohttp.ClientSession() as http, http.ws_connect(f"{url}/ws/cluster?token={token}{query}") as socket:
+        yield socket
+
+
+async def test_clients_of_the_documented_api_get_status_and_inferred_changes(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        other = next(node for node in observed.nodes.members() if node != leader)
+        async with connected(observed.url) as socket, connected(observed.url, f"&node={other}") as other_socket:
+            status = await next_of(socket, "status")
+            assert status["data"]["node_id"] == status["data"]["leader"] == leader
+            assert (status["data"]["state"], status["simulated"], "inferred" in status) == ("Leader", False, False)
+            assert sorted([leader, *status["data"]["peers"]]) == list(observed.nodes.members())
+            await observed.nodes.apply(Transfer(other))
+            change = await next_of(other_socket, "state_change", new_state="Leader")
+            assert change["inferred"] is True
+            assert change["data"]["term"] > status["data"]["term"]
+
+
+async def test_errors_of_a_node_are_passed_on(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        async with connected(observed.url) as socket, connected(observed.url, f"&node={leader}") as named:
+            await next_of(socket, "status")
+            await next_of(named, "status")
+            for text in ("disk full", "disk full", "no route"):
+                observed.nodes._notify(NodeEvent(leader, ServerError(text)))
+                for client in (socket, named):
+                    assert (await next_of(client, "error"))["data"] == {"error": text}
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_demo_server_starts_with_node1_as_leader_and_has_no_empty_latency(seed: int) -> None:
+    cluster = simulate(ClusterSettings(seed=seed))
+    assert cluster.admin(RestCall.STATUS, "node1")["node"].state == "Leader"
+    assert [node for node in cluster.members() if cluster.latency(node)] == ["node1"]
+
+
+@pytest.mark.slow
+async def test_status_of_a_stopped_node_is_not_invented(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        async with connected(observed.url, f"&node={leader}") as asked:
+            await observed.nodes.apply(Stop(leader))
+            error = await next_of(asked, "error")
+            assert error["data"]["error"].startswith(f"no status from {leader} since 20")
+            await observed.nodes.apply(Start(leader))
+            assert (await next_of(asked, "status"))["data"]["node_id"] == leader
+
+
+@pytest.mark.slow
+async def test_client_without_a_node_follows_the_leader_through_a_complete_outage(observed: Observed) -> None:
+    async with observed.serving() as gateway, connected(observed.url) as socket:
+        old = (await next_of(socket, "status", state="Leader"))["data"]
+        assert gateway.hub.client_count(old["node_id"]) == 1
+        await observed.nodes.apply(Stop(old["node_id"]))
+        new = (await next_of(socket, "state_change", new_state="Leader"))["data"]
+        assert new["node_id"] != old["node_id"]
+        assert new["term"] > old["term"]
+        # A follower can name the new leader before that one has reported its own role.
+        await next_of(socket, "status_update", node_id=new["node_id"])
+        await next_of(socket, "status", node_id=new["node_id"], state="Leader")
+        for node in old["peers"]:
+            await observed.nodes.apply(Stop(node))
+        await next_of(socket, "state_change", old_state="Leader", new_state="Unknown", node_id=new["node_id"])
+        await until(lambda: not any(map(observed.cluster.is_running, observed.nodes.members())))
+        async with connected(observed.url) as late:
+            assert (await late.receive_json())["type"] == "error"
+            for node in observed.nodes.members():
+                await observed.nodes.apply(Start(node))
+            for client in (socket, late):
+                await next_of(client, "state_change", new_state="Leader")
+                await next_of(client, "status", state="Leader")
+
+
+async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+    config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
+    cluster = ObservedCluster(config, SettingsFile(tmp_path))
+    gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=Limits(status_s=0.05)))
+    async with gateway.serving(), connected(gateway.ports[""].url) as socket:
+        for _message in range(2):
+            await next_of(socket, "error", error="no member has reported a status yet")
+
+
+@pytest.mark.slow
+async def test_page_lists_recorded_incidents_with_advice_after_a_restart(observed: Observed, tmp_path: Path) -> None:
+    def advised() -> list[tuple[str, bool]]:
+        overview = observed.cluster.overview() or {}
+        pairs = zip(overview["incidents"], overview["advice"], strict=True)
+        return [(row["text"].split()[0], row["is_open"]) for row, steps in pairs if steps]
+
+    async with observed.serving():
+        follower = next(node for node in observed.nodes.members() if node != observed.cluster.main_node())
+        await observed.nodes.apply(Stop(follower))
+        await until(lambda: (follower, True) in advised())
+    await observed.nodes.apply(Start(follower))
+    observed.cluster = ObservedCluster(observed.cluster._config, SettingsFile(tmp_path))
+    async with observed.serving():
+        await until(lambda: (follower, False) in advised())
+
+
+@pytest.mark.slow
+async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        async with watching(observed.url) as monitor:
+            await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+            assert monitor.state.health.leader == leader
+            assert len(monitor.state.observers) == 3, "the connections are those of the gateway"
+            await observed.nodes.apply(Stop(leader))
+            await until(lambda: any(incident.node == leader for incident in monitor.state.open_incidents))
+            assert monitor.state.health.leader != leader
+
+
+async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION - 1}")
+    monkeypatch.setattr(projection_writer, "FOLD_VERSION", FOLD_VERSION - 1)
+    monkeypatch.delattr("helios_desktop.core.monitor.feeds.restore_checked")
+    async with observed.serving(), watching(observed.url) as monitor:
+        await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+        assert monitor.is_relayed
+        assert monitor.state.health.leader == observed.cluster.main_node()
+
+
+async def test_desktop_app_is_asked_to_update_by_a_later_gateway(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION + 1}")
+    async with observed.serving(), watching(observed.url) as monitor:
+        await until(
+            lambda: any(item.connection.cause is Cause.UPDATE_NEEDED for item in monitor.state.observers.values())
+        )
+        (observer,) = monitor.state.observers.values()
+        assert f"update this client to Helios Desktop {program_version()}" in observer.connection.detail
+        assert assess(monitor.state).level is Health.UNKNOWN
+        assert not monitor.state.members
+
+
+@pytest.mark.slow
+async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:
+    async with AsyncExitStack() as stack:
+        async with observed.serving():
+            monitor = await stack.enter_async_context(watching(observed.url))
+            await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+        await until(lambda: assess(monitor.state).level is Health.UNKNOWN)
+        await until(lambda: all("refused" in item.connection.detail for item in monitor.state.observers.values()))
+        assert not any(member.is_lost for member in monitor.state.health.members.values()), (
+            "only the gateway refuses connections"
+        )
+        assert not monitor.state.open_incidents, "nothing shows that a member is lost"
+        async with observed.serving():
+            monitor.reconnect_now()
+            await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+
+
+@pytest.mark.slow
+async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(timers, "_RECEIVE_TIMEOUT_NS", 2 * NS)
+    monkeypatch.setattr(connection, "PING_INTERVAL_S", 0.2)
+    monkeypatch.setattr("helios_desktop.core.cluster.state.STALE_AFTER_NS", 3 * NS)
+    terminal = StringIO()
+
+    def headline() -> str:
+        return ["", *re.findall("^(Healthy|Unknown)", terminal.getvalue(), re.MULTILINE)][-1]
+
+    async with observed.serving(), connected(observed.url) as socket:
+        config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        monitor = live_monitor(config)
+        async with in_background(show_overview(monitor, out=terminal, err=StringIO()), "showing"):
+            await until(lambda: headline() == "Healthy")
+            with monkeypatch.context() as stuck:
+                stuck.setattr(observed.cluster._monitor, "_on_observation", lambda _observation: None)
+                stuck.setattr(DirectFeed, "_flush", lambda _feed: None)
+                await until(lambda: headline() == "Unknown")
+                assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
+                assert (observed.cluster.overview() or {})["health"] == "unknown"
+                assert (observed.cluster.overview() or {})["writes"] == "unknown"
+                assert assess(monitor.state).level is Health.UNKNOWN
+            await until(lambda: headline() == "Healthy")
+
+
+async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_state(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_open = asyncio.Event()
+
+    async def watch_later(*arguments: Any, **options: Any) -> None:
+        await is_open.wait()
+        await watch(*arguments, **options)
+
+    monkeypatch.setattr(observed_cluster, "watch", watch_later)
+    gateway = Gateway({"orders": observed.cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    async with gateway.serving(), watching(gateway.ports[""].url) as monitor:
+        await until(lambda: any(gateway.hub._channels.values()))
+        is_open.set()
+        await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+
+
+@pytest.mark.slow
+async def test_history_can_be_read_while_the_gateway_has_no_data(observed: Observed, tmp_path: Path) -> None:
+    async with observed.serving():
+        config = ClusterConfig("behind", (parse_address(observed.url),), ADMIN)
+        behind = ObservedCluster(config, SettingsFile(tmp_path))
+        running = asyncio.create_task(behind.run())
+        await until(lambda: len(behind.members()) == 3 and behind.last_tick_s < math.inf)
+    try:
+        ticked_s = behind.last_tick_s
+        await until(lambda: behind.last_tick_s > ticked_s + 2)
+        now_ns = time.time_ns()
+        async with asyncio.timeout(60):
+            assert await behind.write_recording(tmp_path / "part.helios", now_ns - 60 * NS, now_ns + NS)
+    finally:
+        running.cancel()
+        await asyncio.wait({running})
+
+
+async def test_cluster_is_recorded_while_no_client_is_connected(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        await observed.nodes.apply(Stop(leader))
+        await until(lambda: not observed.cluster.is_running(leader))
+    (journal,) = observed.journals.glob("*.journal")
+    with JournalReader(journal) as reader:
+        types = {row.type for row in reader.rows(range(reader.first_event(), reader.end_event())).values()}
+    assert "leader_lost" in types or "leader_change" in types
+
+
+@pytest.mark.slow
+async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp_path: Path) -> None:
+    part, now_ns = tmp_path / "part.helios", time.time_ns()
+    async with observed.serving() as gateway:
+        config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+        out = tmp_path / "night.helios"
+        assert await fetch(config, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
+        assert not list(out.parent.glob(".*.parts"))
+        viewer = GatewayClient(Endpoint(config.address, Credentials("viewer", "viewer123")))
+        try:
+            token = (await viewer.log_in(LOGIN_PATHS[0])).token
+            with pytest.raises(CallError) as refused:
+                await viewer.download_recording(token, now_ns - NS, now_ns, part)
+            assert refused.value.failure.cause is Cause.NOT_ADMIN
+            gateway.access.rules = replace(gateway.access.rules, readonly_may_watch=True)
+            assert not await viewer.download_recording(token, now_ns - 2 * NS, now_ns - NS, part)
+        finally:
+            await viewer.close()
+    assert not part.exists()
+    (journal,) = observed.journals.glob("*.journal")
+    with JournalReader(out) as fetched, JournalReader(journal) as recorded:
+        observations = [item for _seq, item in fetched.observations()]
+        assert observations
+        assert observations == [item for _seq, item in recorded.observations()][: len(observations)]
+
+
+async def test_download_signs_in_again_if_its_token_has_ended(observed: Observed, tmp_path: Path) -> None:
+    async with observed.serving() as gateway, open_download(Endpoint(parse_address(observed.url), ADMIN)) as download:
+        gateway._auth.revoke_all()
+        assert not await download(1, 2, tmp_path / "part.helios")
+
+
+async def test_interrupted_download_is_no_error_of_the_gateway(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    files: list[Path] = []
+
+    async def write_large_file(path: Path, _since_ns: int, _until_ns: int) -> bool:
+        files.append(path)
+        with path.open("wb") as file:
+            file.truncate(256 << 20)
+        return True
+
+    observed.cluster.extras = Extras(write_recording=write_large_file)
+    async with observed.serving(), aiohttp.ClientSession() as http:
+        headers = {"Authorization": f"Bearer {await log_in(observed.url)}"}
+        response = await http.get(f"{observed.url}/api/recording?since=1&until=2", headers=headers)
+        await response.content.readany()
+        response.close()
+        await until(lambda: not files[0].exists())
+    assert [record.getMessage() for record in caplog.records if record.levelname == "ERROR"] == []
+
+
+@pytest.mark.parametrize("path", ["", "/clusters/orders"])
+async def test_history_needs_the_permission_to_watch(observed: Observed, path: str) -> None:
+    now_ns = time.time_ns()
+    recording = f"/api/recording?since={now_ns - NS}&until={now_ns}"
+    async with observed.serving(), aiohttp.ClientSession() as http:
+
+        async def answered(token: str, what: str) -> int:
+            headers = {"Authorization": f"Bearer {token}"} if token else {}
+            async with http.get(f"{observed.url}{path}{what}", headers=headers) as answer:
+                return answer.status
+
+        async def refusal(protocols: tuple[str, ...]) -> int | None:
+            """Return the status of the handshake if it failed, otherwise with which code the first message closes."""
+            try:
+                async with http.ws_connect(f"{observed.url}{path}/ws/cluster", protocols=protocols) as socket:
+                    assert (await socket.receive()).type is aiohttp.WSMsgType.CLOSE
+                    return socket.close_code
+            except aiohttp.WSServerHandshakeError as error:
+                return error.status
+
+        admin, viewer = await log_in(observed.url), await log_in(observed.url, "viewer", "viewer123")
+        assert await answered(admin, recording) in {200, 204}
+        assert await answered(viewer, recording) == 403
+        for token in ("", *forgeries(admin).values()):
+            assert await answered(token, recording) == 401, token
+            assert await answered(token, f"{recording}&token={admin}") == 401, "tokens in addresses end in logs"
+        for protocol in (PROTOCOL, "helios-overview"):
+            for token in ("", viewer, *forgeries(admin).values()):
+                offered = (protocol, *([f"bearer.{token}"] if token else []))
+                assert await refusal(offered) in {401, 403, 4401, 4403}
+
+
+async def test_each_cluster_has_a_path_with_its_name(observed: Observed) -> None:
+    async with observed.serving():
+        async with connected(f"{observed.url}/clusters/orders") as socket:
+            await next_of(socket, "status")
+        async with aiohttp.ClientSession() as http, http.get(f"{observed.url}/clusters/billing/ws/cluster") as answer:
+            assert answer.status == 404
+
+
+async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+    config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
+    cluster = ObservedCluster(config, SettingsFile(tmp_path))
+    async with in_background(cluster.run(), "running"):
+        await until(lambda: "Connection refused" in (cluster.overview() or {"detail": ""})["detail"])
+
+
+async def test_incomplete_login_is_an_error_at_the_start() -> None:
+    with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
+        await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions(username="ada"))
+
+
+@pytest.mark.parametrize("path", ["", "/clusters/orders"])
+async def test_openapi_document_has_only_paths_that_exist(observed: Observed, path: str) -> None:
+    async with observed.serving(), aiohttp.ClientSession() as http:
+        async with http.get(f"{observed.url}{path}/openapi.json") as answer:
+            document = await answer.json()
+        (server,) = document["servers"]
+        assert server["url"] == (path or "/")
+        assert "/ws/cluster" in document["paths"]
+        for name, methods in document["paths"].items():
+            for method in methods:
+                async with http.request(method, f"{observed.url}{path}{name}") as answer:
+                    assert answer.status != 404, name
+        async with http.get(f"{observed.url}{path}/asyncapi.json") as answer:
+            assert (await answer.json())["servers"]["gateway"].get("pathname", "") == path
+
+
+async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
+    names = ("orders", "10.0.0.1:2379", "EU / 100% {x}", "日本", "a?b#c%2Fd", "it's; a=b, c@d!")
+    clusters = {
+        name: SimulatedCluster(Simulation(seed=1, nodes=number, is_calm=True), now_ns=time.time_ns)
+        for number, name in enumerate(names, 1)
+    }
+    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    async with gateway.serving(), aiohttp.ClientSession() as http:
+        url = gateway.ports["node1"].url
+        headers = {"Authorization": f"Bearer {await log_in(url)}"}
+        async with http.get(f"{url}/api/clusters", headers=headers) as answer:
+            listed = (await answer.json())["clusters"]
+        assert [cluster["name"] for cluster in listed] == list(names)
+        for number, cluster in enumerate(listed, 1):
+            async with http.ws_connect(f"{url}{cluster['path']}/ws/cluster", headers=headers) as socket:
+                assert len((await next_of(socket, "status"))["data"]["peers"]) == number - 1
+
+
+@pytest.mark.slow
+async def test_desktop_app_downloads_missing_history(
+    observed: Observed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 2 * NS)
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor.HISTORY_NS", 60 * NS)
+    folder = tmp_path / "laptop"
+    config = ClusterConfig("orders", (), ADMIN)
+
+    async def restart_leader() -> None:
+        leader = observed.cluster.main_node()
+        await observed.nodes.apply(Stop(leader))
+        await until(lambda: not observed.cluster.is_running(leader))
+        await observed.nodes.apply(Start(leader))
+        await until(lambda: observed.cluster.is_running(leader))
+
+    async def work() -> None:
+        """Run the app until it has the whole history."""
+        jumps: list[None] = []
+
+        def show(monitor: Monitor) -> None:
+            monitor.listen_to_jumps(lambda: jumps.append(None))
+
+        async with in_background(watch(config, folder, time.time_ns, show, pytest.fail), "running"):
+            # The first jump is to the checkpoint of the gateway.
+            await until(lambda: len(jumps) > 1 and not gaps_of(journal))
+
+    async with observed.serving():
+        config = replace(config, addresses=(parse_address(observed.url),))
+        journal = journal_of(config, folder)
+        for _day in range(3):
+            await restart_leader()
+            await work()
+    (recorded,) = observed.journals.glob("*.journal")
+    with JournalReader(recorded) as reader, JournalReader(journal) as fetched:
+        observations = [item for _seq, item in fetched.observations()]
+        assert observations == [item for _seq, item in reader.observations()][: len(observations)]
+        events = types_of(fetched)
+        assert events == types_of(reader)[: len(events)]
+        ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]
+        here, there = position_at(fetched, ends[0]).projection, position_at(reader, ends[1]).projection
+        assert here.state == there.state
+        assert new_samples(here.series, {}) == new_samples(there.series, {})
+    with closing(open_journal(journal)) as connection:
+        check_whole(connection)
+
+
+@pytest.mark.slow
+async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed) -> None:
+    cluster = observed.cluster
+    async with observed.serving() as gateway:
+        failed = cluster._monitor
+        assert failed is not None
+
+        def fail(*_arguments: object) -> None:
+            raise RuntimeError("broken on purpose")
+
+        failed.listen(fail)
+        await until(lambda: cluster._monitor is not failed)
+        assert not any(map(cluster.is_running, observed.nodes.members()))
+        assert "internal error" in str(cluster.overview())
+        assert gateway.health.is_alive()
+        await until(lambda: all(map(cluster.is_running, observed.nodes.members())))
+        assert not gateway.failed.is_set()
+
+
+@pytest.mark.slow
+async def test_cluster_that_fails_at_every_start_sends_an_alert(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def fail(*_arguments: object, **_options: object) -> None:
+        raise RuntimeError("broken on purpose")
+
+    sent = asyncio.Queue[Notification]()
+    monkeypatch.setattr(observed_cluster, "watch", fail)
+    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", lambda *arguments: sent.put(arguments[-1]))
+    (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
+    monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {"observer_lost": 0.0})
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+    cluster = ObservedCluster(ClusterConfig("orders", (parse_address("n1:8080"),), ADMIN), SettingsFile(tmp_path))
+    async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
+        assert (await sent.get()).id.startswith("orders-observer_lost-")
+
+
+async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
+    observed: Observed, tmp_path: Path
+) -> None:
+    async with observed.serving():
+        addresses, monitors = (parse_address(observed.url),), list[Monitor]()
+        config = ClusterConfig(short_name(addresses), addresses, ADMIN)
+        async with (
+            in_background(watch(config, tmp_path / "app", make_clock(), monitors.append, print), "watch"),
+            watching(observed.url) as named,
+        ):
+            await until(lambda: bool(monitors and monitors[0].state.members and named.state.members))
+    assert (monitors[0].config.name, monitors[0].config.environment) == ("orders", "PROD")
+    assert (named.config.name, named.config.environment) == ("Test", "PROD")
+    with JournalReader(journal_of(config, tmp_path / "app")) as reader:
+        assert (reader.meta()["cluster"], reader.meta()["environment"]) == ("orders", "PROD")
+
+
+@pytest.mark.parametrize(
+    ("source", "access"),
+    [
+        ("etcd://127.0.0.1:9", SourceOptions(ca_file=Path("not-yet.pem"))),
+        ("etcd://127.0.0.1:9", SourceOptions(username="ops", password_file=Path("not-yet"))),
+        ("http://not-yet.invalid:9", SourceOptions(username="ops")),
+    ],
+)
+async def test_what_can_pass_does_not_prevent_the_start(source: str, access: SourceOptions) -> None:
+    settings = ClusterSettings(sources=(source, "etcd://127.0.0.1:10"))
+    assert len(await opening.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
+
+
+def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Path) -> None:
+    file = SettingsFile(tmp_path)
+    cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
+    for text in ('[alerts]\nwebhook = "https://new.example/"\n', "[alerts]\nwebhook = 7\n"):
+        file.path.write_text(text)
+        observed_cluster.reload_alert_settings([cluster], file)
+        assert cluster.alert_settings.webhook == "https://new.example/"
+
+
+def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path: Path) -> None:
+    file = SettingsFile(tmp_path)
+    cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
+    file.path.write_text('[alerts]\nwebhook = "https://chat.example/"\nheartbeat = "https://switch.example/"\n')
+    before = cluster.alert_settings.heartbeat
+    observed_cluster.reload_alert_settings([cluster], file)
+    assert (before, cluster.alert_settings.heartbeat) == ("", "https://switch.example/")
+
+
+def test_promotion_is_not_pushed_to_clients_of_the_documented_protocol(tmp_path: Path) -> None:
+    cluster = ObservedCluster(ClusterConfig("orders", (parse_address("localhost"),), ADMIN), SettingsFile(tmp_path))
+    notices: list[object] = []
+    cluster.listen(notices.append)
+    for kind in ("added", "promoted"):
+        cluster._publish(inferred("peer_change", "n4", PeerChange("n4", kind), tick(NS), None))
+    assert notices == [NodeEvent(MAIN_NODE, PeerChange("n4", "added", ""))]

@@ -1,0 +1,56 @@
+"""What differs between systems. Most of it can be checked for Windows on any system."""
+
+import errno
+import os
+import subprocess
+import sys
+from itertools import pairwise
+from unittest.mock import Mock
+
+import pytest
+
+from helios_system import portable
+
+
+@pytest.mark.parametrize(
+    ("is_windows", "command", "words"),
+    [
+        (True, r'"C:\My Tools\a.exe" \\server\b "C:\" #ops', [r"C:\My Tools\a.exe", r"\\server\b", "C:\\", "#ops"]),
+        (False, r"my\ tool 'a\b' #ops", ["my tool", r"a\b", "#ops"]),
+    ],
+)
+def test_backslash_in_a_command_is_kept_on_windows(
+    monkeypatch: pytest.MonkeyPatch, is_windows: bool, command: str, words: list[str]
+) -> None:
+    monkeypatch.setattr(portable, "IS_WINDOWS", is_windows)
+    assert portable.split_command(command) == words
+
+
+def test_hostile_word_stays_one_text_in_powershell(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(portable, "IS_WINDOWS", True)
+    assert portable.join_command(["tail", r"C:\a.helios", "a';b’$(c)", ""]) == r"tail C:\a.helios 'a'';b’’$(c)' ''"
+
+
+def test_sqlite_uri_of_a_network_drive_has_no_host() -> None:
+    path = Mock(as_uri=lambda: "file://server/share/a")
+    assert portable.sqlite_uri(path) == "file:////server/share/a"
+
+
+def test_refused_connection_has_the_same_text_on_all_systems() -> None:
+    error = ConnectionRefusedError(errno.EINVAL, "The remote computer refused the network connection", None, 1225)
+    for refused in (error, ConnectionRefusedError(errno.ECONNREFUSED, "Connect call failed ('::1', 1)")):
+        assert portable.system_reason(refused) == "Connection refused"
+
+
+def test_clock_has_steps_below_a_millisecond() -> None:
+    times_ns = sorted({portable.elapsed_ns() for _reading in range(1_000)})
+    assert min(later - earlier for earlier, later in pairwise(times_ns)) < 1_000_000
+
+
+def test_pipes_get_utf_8_and_plain_line_ends() -> None:
+    program = (
+        "import sys; from helios_desktop.core.system.terminal import prepare_streams; prepare_streams(); "
+        "print(chr(0x2192)); print(chr(0x201C), file=sys.stderr)"
+    )
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, env=os.environ | {"LC_ALL": "C.UTF-8"})
+    assert (done.stdout.decode(), done.stderr.decode()) == ("→\n", "“\n")
