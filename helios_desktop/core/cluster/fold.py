@@ -250,7 +250,13 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
 
 def _timed(state: ClusterState, events: list[Event]) -> list[Event]:
     """With hindsight, an event happened when it is observed, and not at some time since the last report."""
-    return [replace(event, after_ns=event.at_ns) for event in events] if events and state.has_hindsight else events
+    if not state.has_hindsight:
+        return events
+    return [event if _is_unseen_election(event) else replace(event, after_ns=event.at_ns) for event in events]
+
+
+def _is_unseen_election(event: Event) -> bool:
+    return event.type == "leader_change" and event.after_ns is None and event.follows_gap
 
 
 def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
