@@ -19,6 +19,7 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/system/lookups.py: getaddrinfo": "the thread passes every exception to the callers",
     "helios_desktop/etcd/live/front.py: read_from": "it takes the result of each call that it does not cancel",
     "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
+    "server/helios_gateway/node/calls.py: outcome": "the thread passes every exception to the callers",
     "server/helios_gateway/api.py: __enter__": "the caller gets a failure of the start, and later ones are logged",
 }
 

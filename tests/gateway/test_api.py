@@ -10,19 +10,28 @@ import ssl
 import subprocess
 import sys
 import threading
+import tracemalloc
+import venv
 from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager, suppress
+from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
 import aiohttp
+import numpy as np
 import pytest
 import trustme
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
 
 from helios_gateway.api import NodeGateway
+from helios_protocol.subscription import subscribe_frame
+from helios_protocol.topics import ALL_TOPICS
 from tests.support.guide_server import EXAMPLES
 
-DOCS = Path(__file__).parents[2] / "docs"
+ROOT = Path(__file__).parents[2]
+DOCS = ROOT / "docs"
 PASSWORD = "correct horse"
 PUBLISHED = ("state_change", "peer_change", "snapshot", "custom_metrics", "error")
 
@@ -30,6 +39,17 @@ PUBLISHED = ("state_change", "peer_change", "snapshot", "custom_metrics", "error
 def node_gateway(status: Any = lambda: EXAMPLES["status"], **options: Any) -> NodeGateway:
     options.setdefault("admins", {"ada": PASSWORD})
     return NodeGateway(status, port=options.pop("port", 0), **options)
+
+
+@pytest.fixture(autouse=True)
+def patience(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A busy machine must not exceed the gateway's time limits."""
+    monkeypatch.setattr("helios_gateway.node.calls.TIME_LIMIT_S", 600)
+    monkeypatch.setattr("helios_gateway.api._EXIT_S", 600)
+
+
+def gauge(value: object) -> dict[str, object]:
+    return {"type": "gauge", "value": value}
 
 
 @pytest.fixture(name="gateway")
@@ -71,19 +91,13 @@ async def test_messages_of_the_guide_arrive_as_given_and_unmarked(gateway: NodeG
     ("message_type", "data", "text"),
     [
         ("state_changed", {}, "the types are state_change, "),
-        ("state_change", {"old_state": "Follower", "new_state": "Leader", "term": "6"}, r"got `str` - at `\$.term`"),
-        ("state_change", {"old_state": "Follower", "new_state": "Leader", "term": object()}, "object is unsupported"),
         ("peer_change", {"event": "added", "peer_id": "node4"}, "`event` is unknown, `event_type` is missing"),
         ("snapshot", EXAMPLES["snapshot"] | {"size": 1}, "The keys are index, term, size_bytes, duration_ms"),
-        ("custom_metrics", {"a": {"type": "gauge", "value": 1, "hlep": ""}}, r"`hlep` is unknown at `\$.a`"),
-        ("custom_metrics", {"a": {"type": "gauge", "value": math.nan, "help": ""}}, "value"),
-        ("error", "disk full", "Expected `object`"),
-        ("error", {"error": "\ud800"}, "surrogates"),
+        ("custom_metrics", {"a": {"type": "gauge", "value": 1, "hlep": ""}}, "metric 'a': `hlep` is unknown"),
+        ("error", "disk full", "expected a mapping"),
     ],
 )
-async def test_wrong_message_raises_and_is_not_sent(
-    gateway: NodeGateway, message_type: str, data: Any, text: str
-) -> None:
+async def test_wrong_key_raises_and_is_not_sent(gateway: NodeGateway, message_type: str, data: Any, text: str) -> None:
     async with client(gateway.url) as connected:
         await received(connected, "status")
         with pytest.raises(ValueError, match=text):
@@ -96,10 +110,6 @@ async def test_wrong_message_raises_and_is_not_sent(
     ("options", "text"),
     [
         ({"status": lambda: EXAMPLES["status"] | {"role": "Leader"}}, "invalid status: `role` is unknown"),
-        ({"status": lambda: EXAMPLES["status"] | {"peers": [{"id": "node2"}]}}, "cannot be an object"),
-        ({"uptime": lambda: EXAMPLES["uptime"] | {"current_uptime": "1 day"}}, "must be like '90s'"),
-        ({"status": lambda: EXAMPLES["status"] | {"state": "StateLeader"}}, "must be Leader, Follower"),
-        ({"status": lambda: EXAMPLES["status"] | {"peers": None}}, "`peers` cannot be None"),
         ({"status": EXAMPLES["status"]}, "must be functions"),
         ({"tls": True}, "must be an ssl.SSLContext"),
         ({"admins": {}}, "at least one user"),
@@ -127,7 +137,7 @@ async def test_failing_status_function_is_an_error_for_clients_and_one_entry_in_
         statuses["secret"] = EXAMPLES["status"]
         async with client(gateway.url) as connected:
             assert (await connected.receive_json())["type"] == "status"
-    assert [record.name for record in caplog.records if record.exc_info] == ["helios_gateway.api"]
+    assert [record.name for record in caplog.records if record.exc_info] == ["helios_gateway.node.served_node"]
 
 
 async def test_status_of_none_is_logged_again_once_the_function_has_worked(caplog: pytest.LogCaptureFixture) -> None:
@@ -145,7 +155,7 @@ def test_node_does_not_have_to_know_its_total_uptime() -> None:
         assert gateway.url
 
 
-async def test_threads_publish_in_order_while_the_gateway_is_busy() -> None:
+async def test_threads_publish_in_order_while_a_function_waits() -> None:
     is_free, is_called = threading.Event(), threading.Event()
 
     def latency() -> None:
@@ -195,6 +205,114 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
                 pass
 
 
+@pytest.mark.parametrize(
+    ("message_type", "data", "sent"),
+    [
+        ("custom_metrics", {"a": gauge(np.float32(2.5)), "b": gauge(math.nan)}, {"a": gauge(2.5)}),
+        ("custom_metrics", {"a": gauge(Decimal("0.5")), "b": gauge(10**400)}, {"a": gauge(0.5)}),
+        ("custom_metrics", {"a": gauge(2**64), "b": gauge(None), "c": gauge(object())}, {"a": gauge(2.0**64)}),
+        (
+            "custom_metrics",
+            {"a": [gauge(True) | {"labels": {"shard": 7}}, gauge(math.inf)]},
+            {"a": [gauge(1) | {"labels": {"shard": "7"}}]},
+        ),
+        (
+            "custom_metrics",
+            {"a": {"type": "histogram", "count": 2, "sum": math.nan, "observations": np.array([1.5, np.nan])}},
+            {"a": {"type": "histogram", "count": 2, "observations": [1.5]}},
+        ),
+        ("state_change", EXAMPLES["state_change"] | {"term": np.float64(9)}, EXAMPLES["state_change"] | {"term": 9}),
+        ("error", {"error": "\ud800" + "x" * 5_000}, {"error": f"?{'x' * 998}…"}),
+    ],
+)
+async def test_values_are_converted(gateway: NodeGateway, message_type: str, data: Any, sent: object) -> None:
+    async with client(gateway.url) as connected:
+        await received(connected, "status")
+        gateway.publish(message_type, data)
+        assert (await received(connected, *PUBLISHED))["data"] == sent
+
+
+@pytest.mark.parametrize("wrong", [{"term": -1}, {"term": math.nan}, {"new_state": "Shutdown"}])
+async def test_wrong_value_is_logged_once_and_skipped(
+    gateway: NodeGateway, wrong: dict[str, object], caplog: pytest.LogCaptureFixture
+) -> None:
+    async with client(gateway.url) as connected:
+        await received(connected, "status")
+        for change in (wrong, wrong, {}):
+            gateway.publish("state_change", EXAMPLES["state_change"] | change)
+        assert (await received(connected, *PUBLISHED))["data"] == EXAMPLES["state_change"]
+    assert caplog.text.count(f"skipped state_change: `{next(iter(wrong))}`") == 1
+
+
+async def test_rpc_without_a_mean_does_not_hide_the_others() -> None:
+    unmeasured = {"count": 0, "avg_value_ms": math.nan, "min_value_ms": math.inf, "max_value_ms": 0}
+    with node_gateway(latency=lambda: {"aggregated": EXAMPLES["latency"]["aggregated"] | {"x": unmeasured}}) as gateway:
+        async with client(gateway.url) as connected:
+            assert (await received(connected, "latency"))["data"] == EXAMPLES["latency"]
+
+
+async def test_client_that_connects_or_subscribes_later_gets_the_present_metrics() -> None:
+    gateway = node_gateway()
+    gateway.publish("custom_metrics", {"a": gauge(1), "b": gauge(2), "c": gauge(3)})
+    with gateway:
+        gateway.publish("custom_metrics", {"b": None})
+        async with client(gateway.url) as connected:
+            assert (await received(connected, "custom_metrics"))["data"] == {"a": gauge(1), "c": gauge(3)}
+            await connected.send_json({"type": "unsubscribe"})
+            await connected.send_json({"type": "ping"})
+            await received(connected, "pong")
+            gateway.publish("custom_metrics", {"a": gauge(4)})
+            gateway.publish("error", {"error": "the change is through"})
+            await received(connected, "error")
+            await connected.send_str(subscribe_frame(ALL_TOPICS))
+            assert (await received(connected, "custom_metrics"))["data"] == {"a": gauge(4), "c": gauge(3)}
+
+
+async def test_function_that_hangs_is_called_once_and_holds_up_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_gateway.node.calls.TIME_LIMIT_S", 0.01)
+    lock = threading.Lock()
+    callers: list[str] = []
+
+    def status() -> None:
+        callers.append(threading.current_thread().name)
+        with lock:
+            pass
+
+    with lock, node_gateway(status) as gateway:
+        for _attempt in range(3):
+            async with client(gateway.url) as connected:
+                assert (await connected.receive_json())["data"] == EXAMPLES["error"]
+    assert callers == ["helios-status"]
+
+
+def test_forked_process_is_told_once_and_leaves_the_gateway_alone(
+    gateway: NodeGateway, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    with monkeypatch.context() as forked:
+        forked.setattr(os, "getpid", lambda: -1)
+        gateway.publish("error", EXAMPLES["error"])
+        gateway.publish("snapshot", EXAMPLES["snapshot"])
+        gateway.__exit__()
+    assert caplog.text.count("after the fork") == 1
+    assert "helios-gateway" in [thread.name for thread in threading.enumerate()]
+
+
+@pytest.mark.slow
+async def test_unfinished_headers_take_little_memory_and_the_monitor_stays(gateway: NodeGateway) -> None:
+    header = b"GET / HTTP/1.1\r\n" + b"".join(b"x%d: %b\r\n" % (line, b"a" * 8_000) for line in range(120))
+    async with client(gateway.url) as connected:
+        with ExitStack() as stack:
+            tracemalloc.start()
+            stack.callback(tracemalloc.stop)
+            for _stranger in range(100):
+                with suppress(ConnectionError):
+                    address = "127.0.0.1", int(gateway.url.rpartition(":")[2])
+                    stack.enter_context(socket.create_connection(address)).sendall(header)
+            await connected.send_json({"type": "ping"})
+            await received(connected, "pong")
+            assert tracemalloc.get_traced_memory()[1] < 10_000_000
+
+
 def test_port_in_use_raises_in_the_caller() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(OSError, match="is in use"):
         node_gateway(port=taken.getsockname()[1]).__enter__()
@@ -234,3 +352,42 @@ async def test_program_of_the_how_to_runs() -> None:
 def test_reference_names_each_option() -> None:
     page = (DOCS / "reference/python.md").read_text("utf-8")
     assert not [name for name in inspect.signature(NodeGateway).parameters if f"`{name}`" not in page]
+
+
+@pytest.fixture
+def python_of_a_node(tmp_path: Path) -> Path:
+    """An environment with only `pip install ./server`, in the locked versions."""
+    venv.create(tmp_path / "pip", with_pip=True)
+    venv.create(tmp_path / "node")
+    pins = re.findall(r"(?m)^(\S+==.*?) \\$", (ROOT / "requirements.lock").read_text("utf-8"))
+    (tmp_path / "pins").write_text("\n".join(pins), "utf-8")
+    python = tmp_path / "node/bin/python"
+    install = ["install", "--quiet", "--constraint", "pins", str(ROOT / "server")]
+    subprocess.run([tmp_path / "pip/bin/pip", "--python", python, *install], cwd=tmp_path, check=True)
+    files = list((tmp_path / "node/lib").rglob("*"))
+    assert sum(path.suffix == ".dist-info" for path in files) <= 20
+    assert sum(path.stat().st_size for path in files) <= 25_000_000
+    return python
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="an environment has other folders there")
+async def test_sidecar_serves_nomad_with_only_the_gateway_installed(python_of_a_node: Path) -> None:
+    async def respond(_request: web.BaseRequest) -> web.FileResponse:
+        return web.FileResponse(ROOT / "tests/fixtures/nomad-agent-self.json")
+
+    async with RawTestServer(respond) as nomad:
+        arguments = ROOT / "server/examples/nomad_sidecar.py", str(nomad.make_url("")), "--port", "0"
+        sidecar = await asyncio.create_subprocess_exec(
+            python_of_a_node, "-I", *arguments, stdout=subprocess.PIPE, env={"HELIOS_PASSWORD": PASSWORD}
+        )
+        assert sidecar.stdout is not None
+        try:
+            async with client((await sidecar.stdout.readline()).decode().split()[-1], user="admin") as connected:
+                status = (await received(connected, "status"))["data"]
+                assert (status["node_id"], status["peers"]) == ("127.0.1.1:4647", ["127.0.1.2:4647", "127.0.1.3:4647"])
+                await nomad.close()
+                assert (await received(connected, "error"))["data"] == EXAMPLES["error"]
+        finally:
+            sidecar.kill()
+            await sidecar.communicate()

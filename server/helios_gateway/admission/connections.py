@@ -27,18 +27,12 @@ from helios_system.portable import IS_WINDOWS
 from helios_system.tasks import Tasks, keep_running
 
 _LINGER_S: Final = 1.0
-_MAX_LINGERING: Final = 64
-"""Rejected clients have `_LINGER_S` to read the reason.
-
-Their number is limited, because they use reserved file descriptors.
-"""
+"""Rejected clients have this long to read the reason."""
 _TLS_SHUTDOWN_S: Final = 1.0
 _ACCEPT_RETRY_S: Final = 0.5
 """If the system cannot accept connections, retrying immediately would keep the event loop busy."""
 _log = logging.getLogger(__name__)
 _BACKLOG: Final = 1024
-_ACCEPTS_PER_ITERATION: Final = 64
-"""Connections that are accepted per iteration of the event loop. asyncio uses one value for this and the backlog."""
 
 
 class Connections:
@@ -49,12 +43,17 @@ class Connections:
         rejections: Counts and logs what is rejected.
         now_s: Returns the time of a monotonic clock.
         is_proxied: Whether the connections come from a proxy, so that the limits per address do not apply.
+
+    Attributes:
+        surplus: How many connections are accepted per iteration of the event loop, and how many rejected ones can
+            linger. Both use open files beyond the limit.
     """
 
     def __init__(
         self, limits: Limits, rejections: RejectionLog, now_s: Callable[[], float], *, is_proxied: bool = False
     ) -> None:
         self.limits = limits
+        self.surplus = max(8, min(64, limits.connections // 8))
         self._rejections = rejections
         self._now_s = now_s
         self._is_proxied = is_proxied
@@ -110,9 +109,11 @@ class Connections:
         rejection = None if is_admitted else self._check_limits(address)
         protocol: asyncio.Protocol
         if rejection is not None:
-            protocol = _RejectedConnection(rejection, self._lingering)
+            protocol = _RejectedConnection(rejection, self._lingering, self.surplus)
         else:
-            protocol = HttpConnection(server, self.limits.header_s, self.limits.body_s, self._expire, self._forget)
+            protocol = HttpConnection(
+                server, self.limits.header_s, self.limits.body_s, self.limits.body_bytes, self._expire, self._forget
+            )
             self._addresses[protocol] = address
             self._count_by_address[address] += 1
         transport.set_protocol(protocol)
@@ -182,7 +183,8 @@ class _NewConnection(asyncio.Protocol):
 class _RejectedConnection(asyncio.Protocol):
     """A connection that is rejected with a response. Its request is not read."""
 
-    def __init__(self, response: bytes, lingering: "set[_RejectedConnection]") -> None:
+    def __init__(self, response: bytes, lingering: "set[_RejectedConnection]", max_lingering: int) -> None:
+        self._max_lingering = max_lingering
         self._response = response
         self._lingering = lingering
         self._transport: asyncio.Transport | None = None
@@ -192,7 +194,7 @@ class _RejectedConnection(asyncio.Protocol):
         """Send the response."""
         self._transport = cast("asyncio.Transport", transport)
         self._transport.write(self._response)
-        if len(self._lingering) >= _MAX_LINGERING or not self._transport.can_write_eof():
+        if len(self._lingering) >= self._max_lingering or not self._transport.can_write_eof():
             self._transport.close()
             return
         try:
@@ -270,6 +272,7 @@ class TlsAcceptor:
                 await asyncio.sleep(_ACCEPT_RETRY_S)
                 continue
             self._start_handshake(client, str(peer[0]))
+            await asyncio.sleep(0)  # `sock_accept` does not yield while clients wait, so a flood would stop all else
 
     def _start_handshake(self, client: socket.socket, host: str) -> None:
         if not self._connections.begin_handshake(host):
@@ -349,9 +352,9 @@ class Port:
         loop, connections = asyncio.get_running_loop(), self._connections
         if self._tls is None:
             self._server = await loop.create_server(
-                connections.factory(server), sock=listener, backlog=_ACCEPTS_PER_ITERATION
+                connections.factory(server), sock=listener, backlog=connections.surplus
             )
-            listener.listen(_BACKLOG)
+            listener.listen(_BACKLOG)  # asyncio uses one value for the backlog and the accepts per iteration
             return
         factory = connections.factory(server, is_admitted=True)
         handshakes = TlsAcceptor(connections, factory, self._tls)

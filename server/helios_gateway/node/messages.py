@@ -1,0 +1,176 @@
+"""Turns what a node supplies into the messages of the guide.
+
+A wrong key is a mistake in the caller's code, which the first run shows, so it raises. A wrong value can first occur in
+production, so it is converted, or else logged and skipped.
+"""
+
+import logging
+import math
+import re
+from collections.abc import Callable, Collection, Mapping
+from enum import Enum
+from functools import partial
+from itertools import islice
+from typing import Any, Final, SupportsFloat
+
+import msgspec
+
+from helios_protocol.message_types import MESSAGE_TYPES
+from helios_protocol.messages import MAX_INT64, MAX_ITEMS, MAX_METRICS, MAX_TEXT, Body, Latency, Metric, Stats
+
+_KEYS: Final = {
+    "status": ("node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"),
+    "latency": ("aggregated",),
+    "uptime": ("current_uptime", "total_sessions", "total_uptime"),
+    "state_change": ("old_state", "new_state", "term"),
+    "peer_change": ("event_type", "peer_id", "peer_address"),
+    "snapshot": ("index", "term", "size_bytes", "duration_ms"),
+    "error": ("error",),
+}
+_STATS_KEYS: Final = ("count", "avg_value_ms", "min_value_ms", "max_value_ms")
+_OPTIONAL_METRIC_KEYS: Final = ("help", "labels", "value", "count", "sum", "observations", "buckets")
+_NULLABLE: Final = {"last_applied", "total_sessions", "total_uptime", "peer_address", "size_bytes", "duration_ms"}
+_STATE: Final = "Leader|Follower|Candidate|Learner", "Leader, Follower, Candidate or Learner"
+_PATTERNS: Final = {
+    **dict.fromkeys(("state", "old_state", "new_state"), _STATE),
+    **dict.fromkeys(("node_id", "peer_id"), (".+", "a text that is not empty")),
+    **dict.fromkeys(("term", "commit_index", "last_applied", "index"), (r"\d+(\.0)?", "a whole number, at least 0")),
+    **dict.fromkeys(("current_uptime", "total_uptime"), (r"(\d+(\.\d+)?(h|m|s|ms))+", "like '90s' or '1h30m0s'")),
+    "event_type": ("added|removed", "added or removed"),
+}
+_log = logging.getLogger(__name__)
+
+
+class WrongKeyError(ValueError):
+    """The data does not have the keys of the guide."""
+
+
+class Converter:
+    """Converts the messages of one node. It can be used from any thread."""
+
+    def __init__(self) -> None:
+        self._skipped: set[str] = set()
+
+    def body(self, message_type: str, data: object) -> Any:
+        """Return the body to send for the `data` of a message; None if nothing of it can be sent.
+
+        Raises:
+            WrongKeyError: A key is unknown or missing.
+        """
+        convert = {"custom_metrics": self._metrics, "latency": self._latency}.get(message_type, _flat_body)
+        return self._or_none(convert, message_type, data)
+
+    def log_skipped(self, what: str, reason: object) -> None:
+        """Log that something, such as "snapshot", is not sent, unless that was logged before."""
+        if what not in self._skipped and len(self._skipped) < MAX_METRICS:
+            self._skipped.add(what)
+            _log.warning("skipped %s: %s. This is logged only once", what, reason)
+
+    def _or_none(self, convert: Callable[[str, object], Any], what: str, data: object) -> Any:
+        try:
+            return convert(what, data)
+        except WrongKeyError:
+            raise
+        except Exception as error:  # noqa: BLE001 - the methods of the caller's objects can raise anything
+            self.log_skipped(what, error)
+            return None
+
+    def _latency(self, what: str, data: object) -> Latency | None:
+        measured = {}
+        for rpc, given in _mapping(_fields(data, what, _KEYS[what])["aggregated"] or {}, what).items():
+            if given is not None and (stats := self._or_none(_stats, f"latency of {rpc!r}", given)):
+                measured[rpc] = stats
+        return Latency(measured) if measured else None
+
+    def _metrics(self, what: str, data: object) -> dict[str, Any] | None:
+        metrics: dict[str, Any] = {}
+        for name, given in _mapping(data, what).items():
+            convert = partial(self._or_none, _metric, f"metric {name!r}")
+            if given is None or given in ([], ()):
+                metrics[name] = None
+            elif isinstance(given, list | tuple):
+                if labelled := list(filter(None, map(convert, given[:MAX_METRICS]))):
+                    metrics[name] = labelled
+            elif metric := convert(given):
+                metrics[name] = metric
+        return metrics or None
+
+
+def _flat_body(message_type: str, data: object) -> Body:
+    fields = _fields(data, message_type, _KEYS[message_type])
+    if message_type == "status":
+        fields["leader"] = fields["leader"] or ""
+    _check_values(fields)
+    return msgspec.convert(fields, MESSAGE_TYPES[message_type].body, strict=False)
+
+
+def _stats(what: str, data: object) -> Stats:
+    return msgspec.convert(_fields(data, what, _STATS_KEYS), Stats, strict=False)
+
+
+def _metric(what: str, data: object) -> dict[str, Any]:
+    amount_key = "count" if "count" in _mapping(data, what) else "value"
+    fields = _fields(data, what, ("type", amount_key), _OPTIONAL_METRIC_KEYS)
+    if fields[amount_key] is None:
+        raise ValueError(f"its {amount_key} is not a finite number")
+    fields = {key: value for key, value in fields.items() if value is not None}
+    if "labels" in fields:
+        fields["labels"] = {label: _text(value) for label, value in fields["labels"].items()}
+    msgspec.convert({"value": fields[amount_key], **fields}, Metric)
+    return fields
+
+
+def _mapping(data: object, what: str) -> dict[str, object]:
+    if not isinstance(data, Mapping):
+        raise WrongKeyError(f"invalid {what}: expected a mapping, not {type(data).__name__}")
+    return {_text(key): value for key, value in dict(data).items()}  # a copy, because another thread may change it
+
+
+def _fields(data: object, what: str, required: Collection[str], optional: Collection[str] = ()) -> dict[str, Any]:
+    """Return a mapping with plain values. Raises `WrongKeyError` unless it has these keys."""
+    given, known = _mapping(data, what), dict.fromkeys((*required, *optional))
+    problems = [f"`{key}` is unknown" for key in given if key not in known]
+    problems += [f"`{key}` is missing" for key in required if key not in given]
+    if problems:
+        raise WrongKeyError(f"invalid {what}: {', '.join(problems)}. The keys are {', '.join(known)}")
+    return {key: _plain(value) for key, value in given.items()}
+
+
+def _plain(value: object) -> Any:
+    """Return a JSON value within the protocol's limits. A number that is not finite becomes None, or leaves a list."""
+    if hasattr(value, "tolist"):  # the numbers and arrays of numpy
+        value = value.tolist()
+    match value:
+        case None:
+            return None
+        case Enum():
+            return _plain(value.value)
+        case int() if abs(value) <= MAX_INT64:
+            return int(value)
+        case SupportsFloat():
+            return float(value) if math.isfinite(value) else None
+        case Mapping():
+            return {key: _plain(item) for key, item in _mapping(value, "").items()}
+        case Collection() if not isinstance(value, str | bytes):
+            latest = islice(value, max(0, len(value) - MAX_ITEMS), None)
+            return [item for item in map(_plain, tuple(latest)) if item is not None]
+        case _:
+            return _text(value)
+
+
+def _text(value: object) -> str:
+    value = value.value if isinstance(value, Enum) else value
+    encoded = value if isinstance(value, bytes) else str(value).encode(errors="replace")
+    text = encoded.decode(errors="replace")
+    return text if len(text) <= MAX_TEXT else f"{text[: MAX_TEXT - 1]}…"
+
+
+def _check_values(fields: Mapping[str, object]) -> None:
+    """Refuse what our own reader would accept from a server, but the guide's clients might not."""
+    for key, value in fields.items():
+        if value is None and key not in _NULLABLE:
+            raise ValueError(f"`{key}` cannot be None, NaN or infinite")
+        if value is not None and key in _PATTERNS and not re.fullmatch(_PATTERNS[key][0], str(value), re.DOTALL):
+            raise ValueError(f"`{key}` must be {_PATTERNS[key][1]}, not {value!r}")
+    if "peers" in fields:
+        msgspec.convert(fields["peers"], list[str])
