@@ -85,6 +85,7 @@ class NodeGateway:
         self._converter = Converter()
         self._node = ServedNode({"status": status, "latency": latency, "uptime": uptime}, self._converter)
         self._waiting: deque[object] = deque()
+        self._has_dropped = False
         self._pid = os.getpid()
         self._running: tuple[threading.Thread, asyncio.AbstractEventLoop, asyncio.Event] | None = None
         self.url = ""
@@ -94,7 +95,12 @@ class NodeGateway:
         self._pid = os.getpid()
         started = Future[None]()
         threading.Thread(target=asyncio.run, args=(self._serve(started),), name="helios-gateway", daemon=True).start()
-        started.result()
+        try:
+            started.result()
+        except BaseException:  # after Ctrl+C, nothing else would end the thread
+            started.cancel()
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_error: object) -> None:
@@ -124,17 +130,24 @@ class NodeGateway:
         if message_type not in _PUBLISHED:
             raise ValueError(f"cannot publish {message_type!r}: the types are {', '.join(_PUBLISHED)}")
         body, running = self._converter.body(message_type, data), self._running
-        if running is None:
-            if isinstance(body, dict):
-                self._node.keep_metrics(body)
-        elif os.getpid() != self._pid:
+        if running is not None and os.getpid() != self._pid:
             self._converter.log_skipped("all messages of this process", "enter the `with` block after the fork")
-        elif len(self._waiting) >= _MAX_WAITING:
+            return
+        if isinstance(body, dict) and not self._node.metrics.update(body):
+            self._converter.log_skipped("new metrics for later clients", "there are too many; None deletes one")
+        if len(self._waiting) >= _MAX_WAITING:
+            self._has_dropped = True
             self._converter.log_skipped("some messages", "they are published faster than they can be sent")
-        elif body is not None:
+        elif running is not None and body is not None:
             self._waiting.append(body)
             with suppress(RuntimeError):  # another thread has just left the block, and the loop is closed
-                running[1].call_soon_threadsafe(lambda: self._node.publish(self._waiting.popleft()))
+                running[1].call_soon_threadsafe(self._send_next)
+
+    def _send_next(self) -> None:
+        self._node.publish(self._waiting.popleft())
+        if self._has_dropped and not self._waiting:
+            self._has_dropped = False
+            self._node.publish(self._node.metrics.data())
 
     async def _serve(self, started: Future[None]) -> None:
         try:
@@ -142,6 +155,8 @@ class NodeGateway:
             await self._node.check_functions()
             gateway, stop = Gateway({"": self._node}, self._options), asyncio.Event()
             async with gateway.serving():
+                if started.cancelled():
+                    return
                 self.url = gateway.ports[""].url
                 self._running = threading.current_thread(), asyncio.get_running_loop(), stop
                 started.set_result(None)

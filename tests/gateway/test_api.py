@@ -213,7 +213,7 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
         ("custom_metrics", {"a": gauge(2**64), "b": gauge(None), "c": gauge(object())}, {"a": gauge(2.0**64)}),
         (
             "custom_metrics",
-            {"a": [gauge(True) | {"labels": {"shard": 7}}, gauge(math.inf)]},
+            {"a": [gauge(True) | {"labels": {"shard": 7}}, gauge(math.inf), None]},
             {"a": [gauge(1) | {"labels": {"shard": "7"}}]},
         ),
         (
@@ -222,6 +222,7 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
             {"a": {"type": "histogram", "count": 2, "observations": [1.5]}},
         ),
         ("state_change", EXAMPLES["state_change"] | {"term": np.float64(9)}, EXAMPLES["state_change"] | {"term": 9}),
+        ("peer_change", EXAMPLES["peer_change"] | {"peer_id": 0}, EXAMPLES["peer_change"] | {"peer_id": "0"}),
         ("error", {"error": "\ud800" + "x" * 5_000}, {"error": f"?{'x' * 998}…"}),
     ],
 )
@@ -266,6 +267,20 @@ async def test_client_that_connects_or_subscribes_later_gets_the_present_metrics
             await received(connected, "error")
             await connected.send_str(subscribe_frame(ALL_TOPICS))
             assert (await received(connected, "custom_metrics"))["data"] == {"a": gauge(4), "c": gauge(3)}
+
+
+async def test_each_labelled_series_has_its_last_value_after_a_burst(
+    gateway: NodeGateway, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    series = [gauge(1) | {"labels": {"queue": queue}} for queue in "ab"]
+    async with client(gateway.url) as connected:
+        await received(connected, "status")
+        with monkeypatch.context() as burst:
+            burst.setattr("helios_gateway.api._MAX_WAITING", 0)
+            for metric in series:
+                gateway.publish("custom_metrics", {"length": metric})
+        gateway.publish("error", {"error": "the last message of the burst"})
+        assert (await received(connected, "custom_metrics"))["data"] == {"length": series}
 
 
 async def test_function_that_hangs_is_called_once_and_holds_up_nothing(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -256,6 +256,7 @@ class TlsAcceptor:
         try:
             await keep_running(lambda: self._accept(listener), "accepting connections")
         finally:
+            _stop_listening(listener)
             listener.close()
             await self._tasks.close()
 
@@ -348,7 +349,7 @@ class Port:
         self._runner = runner
 
     async def _accept(self, listener: socket.socket, server: web.Server) -> None:
-        self.number = listener.getsockname()[1]
+        self._listener, self.number = listener, listener.getsockname()[1]
         loop, connections = asyncio.get_running_loop(), self._connections
         if self._tls is None:
             self._server = await loop.create_server(
@@ -372,6 +373,7 @@ class Port:
             try:
                 await asyncio.sleep(0)
             finally:
+                _stop_listening(self._listener)
                 server.close()
         if accepting is not None:
             accepting.cancel()
@@ -398,6 +400,12 @@ def _listen(host: str, port: int) -> socket.socket:
         listener.close()
         raise PortError(_port_error(error, host, port)) from error
     return listener
+
+
+def _stop_listening(listener: socket.socket) -> None:
+    """Free the port even if a forked process has inherited the socket. Only Linux can do that."""
+    with suppress(OSError):
+        listener.shutdown(socket.SHUT_RDWR)
 
 
 def _port_error(error: OSError, host: str, port: int) -> str:

@@ -16,7 +16,17 @@ from typing import Any, Final, SupportsFloat
 import msgspec
 
 from helios_protocol.message_types import MESSAGE_TYPES
-from helios_protocol.messages import MAX_INT64, MAX_ITEMS, MAX_METRICS, MAX_TEXT, Body, Latency, Metric, Stats
+from helios_protocol.messages import (
+    MAX_INT64,
+    MAX_ITEMS,
+    MAX_METRICS,
+    MAX_TEXT,
+    MEAN_OBSERVATIONS,
+    Body,
+    Latency,
+    Metric,
+    Stats,
+)
 
 _KEYS: Final = {
     "status": ("node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"),
@@ -89,7 +99,8 @@ class Converter:
             if given is None or given in ([], ()):
                 metrics[name] = None
             elif isinstance(given, list | tuple):
-                if labelled := list(filter(None, map(convert, given[:MAX_METRICS]))):
+                converted = (convert(one) for one in given[:MAX_METRICS] if one is not None)
+                if labelled := list(filter(None, converted)):
                     metrics[name] = labelled
             elif metric := convert(given):
                 metrics[name] = metric
@@ -99,9 +110,17 @@ class Converter:
 def _flat_body(message_type: str, data: object) -> Body:
     fields = _fields(data, message_type, _KEYS[message_type])
     if message_type == "status":
-        fields["leader"] = fields["leader"] or ""
+        fields["leader"] = "" if fields["leader"] is None else fields["leader"]
+    # Many implementations of Raft number their nodes.
+    fields |= {key: _as_names(fields[key]) for key in ("node_id", "leader", "peer_id", "peers") if key in fields}
     _check_values(fields)
     return msgspec.convert(fields, MESSAGE_TYPES[message_type].body, strict=False)
+
+
+def _as_names(value: object) -> object:
+    if isinstance(value, list):
+        return list(map(_as_names, value))
+    return str(value) if isinstance(value, int) else value
 
 
 def _stats(what: str, data: object) -> Stats:
@@ -116,6 +135,8 @@ def _metric(what: str, data: object) -> dict[str, Any]:
     fields = {key: value for key, value in fields.items() if value is not None}
     if "labels" in fields:
         fields["labels"] = {label: _text(value) for label, value in fields["labels"].items()}
+    if "observations" in fields:
+        fields["observations"] = fields["observations"][-MEAN_OBSERVATIONS:]
     msgspec.convert({"value": fields[amount_key], **fields}, Metric)
     return fields
 

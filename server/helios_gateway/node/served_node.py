@@ -9,7 +9,8 @@ from typing import Any
 from helios_gateway.backend import MAIN_NODE, NO_STATUS, Extras, NodeEvent, Notice
 from helios_gateway.node.calls import LimitedCalls
 from helios_gateway.node.messages import Converter, WrongKeyError
-from helios_protocol.messages import MAX_METRICS, Latency, ServerError, Status, Uptime
+from helios_gateway.node.present_metrics import PresentMetrics
+from helios_protocol.messages import Latency, ServerError, Status, Uptime
 
 _log = logging.getLogger(__name__)
 
@@ -25,14 +26,14 @@ class ServedNode:
     description, is_simulated, admin = "one node", False, None
 
     def __init__(self, functions: Mapping[str, Callable[[], object]], converter: Converter) -> None:
-        self.extras = Extras(refresh=self._refresh, present_metrics=lambda: self._metrics)
+        self.metrics = PresentMetrics()
+        self.extras = Extras(refresh=self._refresh, present_metrics=self.metrics.data)
         self._converter = converter
         self._calls = {
             message_type: LimitedCalls(partial(self._read, message_type, function), f"helios-{message_type}")
             for message_type, function in functions.items()
         }
         self._bodies: dict[str, Any] = {}
-        self._metrics: dict[str, Any] = {}
         self._failing: set[str] = set()
         self._name = ""
         self._listener: Callable[[Notice], None] = lambda _notice: None
@@ -47,22 +48,8 @@ class ServedNode:
 
     def publish(self, body: Any) -> None:
         """Send a body from the `Converter` to the clients."""
-        if isinstance(body, dict):
-            body = self.keep_metrics(body)
-        if body:
-            self._listener(NodeEvent(MAIN_NODE, body))
-            self._listener(NodeEvent(self._name, body))
-
-    def keep_metrics(self, changed: Mapping[str, Any]) -> dict[str, Any]:
-        """Update the present metrics, and return the changes for which there is room."""
-        for name, metric in changed.items():
-            if metric is None:
-                self._metrics.pop(name, None)
-            elif name in self._metrics or len(self._metrics) < MAX_METRICS:
-                self._metrics[name] = metric
-            else:
-                self._converter.log_skipped("new metrics", f"there are {MAX_METRICS}; publish None to delete one")
-        return {name: metric for name, metric in changed.items() if metric is None or name in self._metrics}
+        self._listener(NodeEvent(MAIN_NODE, body))
+        self._listener(NodeEvent(self._name, body))
 
     def _read(self, message_type: str, function: Callable[[], object]) -> Any:
         data = function()

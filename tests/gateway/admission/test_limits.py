@@ -122,7 +122,7 @@ async def test_connection_limit_returns_503_with_retry_after() -> None:
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
         whole = [answer for answer in answers if isinstance(answer, bytes) and answer]
         # Only a limited number stay open to read the response.
-        assert len(whole) >= 64
+        assert len(whole) >= served.gateway.client_limits.connections.surplus
         assert all(answer.startswith(b"HTTP/1.1 503 ") and b"\r\nRetry-After: 5\r\n" in answer for answer in whole)
         assert served.gateway.metrics.refused["connections"] == 200
         assert len(served.gateway.client_limits.connections) == 1

@@ -1,0 +1,42 @@
+"""The present value of each metric of a node, for clients that have missed its last change."""
+
+import threading
+from collections.abc import Mapping
+from typing import Any
+
+from helios_protocol.messages import MAX_METRICS
+
+
+class PresentMetrics:
+    """Keeps up to `MAX_METRICS` series, each with its name and labels, as a client does. It is thread-safe."""
+
+    def __init__(self) -> None:
+        self._lock = threading.RLock()  # a signal handler may publish too
+        self._series: dict[str, dict[frozenset[tuple[str, str]], object]] = {}
+        self._count = 0
+
+    def update(self, changed: Mapping[str, Any]) -> bool:
+        """Apply the `data` of a `custom_metrics` message, and return whether there was room for all of it."""
+        with self._lock:
+            kept = []
+            for name, given in changed.items():
+                if given is None:
+                    self._count -= len(self._series.pop(name, ()))
+                else:
+                    kept += [self._keep(name, metric) for metric in (given if isinstance(given, list) else [given])]
+            return all(kept)
+
+    def data(self) -> dict[str, Any]:
+        """Return the `data` of a `custom_metrics` message with all series."""
+        with self._lock:
+            lists = {name: list(series.values()) for name, series in self._series.items()}
+        return {name: series if len(series) > 1 else series[0] for name, series in lists.items()}
+
+    def _keep(self, name: str, metric: Mapping[str, Any]) -> bool:
+        labels = frozenset(metric.get("labels", {}).items())
+        if labels not in self._series.get(name, ()):
+            if self._count >= MAX_METRICS:
+                return False
+            self._count += 1
+        self._series.setdefault(name, {})[labels] = metric
+        return True
