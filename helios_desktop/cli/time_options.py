@@ -7,7 +7,7 @@ import sys
 import time
 from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, tzinfo
+from datetime import UTC, datetime, tzinfo
 from functools import wraps
 from typing import Any, Final
 
@@ -59,7 +59,7 @@ def instant(text: str) -> Instant:
 def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
     """Like `resolve`, but print the day and the zone in which a time of day was read."""
     at_ns = resolve(given, first_ns, last_ns, zone)
-    if isinstance(given, TimeOfDay):
+    if isinstance(given, TimeOfDay | datetime):
         name = "local time" if zone is None else zone
         print_message(sys.stderr, f"reading {time_text(at_ns, zone)} as {name}: {log_time_text(at_ns, zone)}")
     return at_ns

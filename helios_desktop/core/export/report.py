@@ -178,6 +178,7 @@ def _template_values(
         "overview": next((chart(summary, own, clock, None, timeline.periods()) for own in overview), None),
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
+        "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
         "more_lines": more_lines,
         "source": SOURCES[summary.end.source].wording.origin or _source_text(sessions, missing, summary.end.server),
         "checked": checked,

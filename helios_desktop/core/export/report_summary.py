@@ -12,9 +12,10 @@ from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth
-from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
+from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage, count_interruptions
 from helios_desktop.core.model.sentences import as_sentence, capitalized
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.timeline.hindsight import NO_DATA_FOR
 from helios_protocol.timestamps import EpochNs
 
 _BRIEF_S: Final = 2
@@ -161,7 +162,7 @@ def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, st
     if _danger(worst := max(incident.faults, key=_danger)):
         title = "Data may have been lost" if worst.is_probable else _DATA_TITLES[worst.cause]
     elif incident.outage is not None:
-        count = len(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
+        count = count_interruptions(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
         title = capitalized(incident.outage.phrase, *incident.names) + incident.outage.among(count)
     elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
         title = "Writes were slow"
@@ -172,6 +173,8 @@ def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, st
     if not summary.outages and (idle := sum(not row.incident.wrote for row in summary.incidents)):
         during = f"{idle} of the incidents" if more else "it"
         reason.append(f"No write was seen during {during}, so it is unknown whether writes worked.")
+    # A time without data can hide a longer outage than any that was seen.
+    title += "".join(f"; {doubt.lower()}" for doubt in doubts if doubt.startswith(NO_DATA_FOR))
     return title, " ".join([*reason, _resolution(summary)]).rstrip()
 
 

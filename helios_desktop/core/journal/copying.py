@@ -270,16 +270,21 @@ def _copy_rows(
 def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, chunk: ChunkHeader) -> None:
     first, last = part.time_slice.first_seq, part.time_slice.last_seq
     if first <= chunk.first_seq and chunk.last_seq <= last:
-        (row,) = reader.select("SELECT * FROM chunk WHERE first_seq = ?", chunk.first_seq)
+        select = (
+            "SELECT first_seq, last_seq, first_ns, last_ns, first_event, end_event, periodic, observations "
+            "FROM chunk WHERE first_seq = ?"
+        )
+        (row,) = reader.select(select, chunk.first_seq)
     else:
         kept = [(seq, event, line) for seq, event, line in numbered(reader.lines(chunk), chunk) if first <= seq <= last]
         builder = ChunkBuilder(*kept[0][:2])
         for _seq, _event, line in kept:
             builder.add(line)
         row = builder.row()
-    shifts = (part.seq_shift, part.seq_shift, 0, 0, part.event_shift, part.event_shift)
-    numbers = [number + shift for number, shift in zip(row, shifts, strict=False)]
-    connection.execute(PUT_CHUNK, (*numbers, *row[len(shifts) :]))
+    first_seq, last_seq, first_ns, last_ns, first_event, end_event, periodic, observations = row
+    seqs = first_seq + part.seq_shift, last_seq + part.seq_shift
+    events = first_event + part.event_shift, end_event + part.event_shift
+    connection.execute(PUT_CHUNK, (*seqs, first_ns, last_ns, *events, periodic, observations))
 
 
 def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> None:

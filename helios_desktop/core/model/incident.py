@@ -261,6 +261,11 @@ class Votes(Struct, frozen=True, gc=False):
     quorum: int
 
 
+def count_interruptions(outages: Sequence[Outage]) -> int:
+    """Return the count for `Outage.among`. Beside a certain interruption, a pause that may have been is left out."""
+    return sum(outage.has_minimum or outage.is_lasting for outage in outages) or len(outages)
+
+
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     """Something that was observed during an incident. An incident keeps one clue of each `kind` per member.
 
@@ -593,7 +598,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def outage_count(self) -> int:
         """How many outages there were."""
-        return len(self.outages) + self.unlisted_outages
+        return count_interruptions(self.outages) + self.unlisted_outages
 
     def lasted_until_ns(self, found_ns: EpochNs) -> EpochNs:
         """Return the time until which the incident is known to have lasted; never before `since_ns`.

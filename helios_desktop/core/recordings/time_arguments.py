@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, time, timedelta, tzinfo
 from decimal import Decimal
@@ -13,6 +14,7 @@ from helios_protocol.timestamps import MAX_TIME_NS, NS, EpochNs, parse_timestamp
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
 _PART: Final = re.compile(r"(\d+(?:\.\d+)?)([smhd]?)", re.ASCII)
 _CLOCK: Final = re.compile(r"(\d\d?):(\d\d)(?::(\d\d))?", re.ASCII)
+_DATE_AND_CLOCK: Final = re.compile(r"2[01]\d\d-\d\d-\d\d \d\d:\d\d(:\d\d(\.\d+)?)?", re.ASCII)
 _UNITS_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
 _SHORTEST_DAY_NS: Final = 22 * 3600 * NS
 
@@ -37,7 +39,8 @@ class BeforeEnd:
     span_ns: int
 
 
-Instant = EpochNs | TimeOfDay | BeforeEnd
+Instant = EpochNs | datetime | TimeOfDay | BeforeEnd
+"""A `datetime` has no zone yet."""
 
 
 def parse_span(text: str) -> int:
@@ -59,6 +62,7 @@ def parse_instant(text: str) -> Instant:
 
     Returns:
         An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`.
+        A `datetime` for `2024-01-15 10:30:00`, as the exports write it.
 
     Raises:
         InstantError: The text is not a valid time in any of these forms.
@@ -70,6 +74,9 @@ def parse_instant(text: str) -> Instant:
         hour, minute, second = (int(part or 0) for part in clock.groups())
         if hour < 24 and minute < 60 and second < 60:
             return TimeOfDay(hour, minute, second)
+    if _DATE_AND_CLOCK.fullmatch(text):
+        with suppress(ValueError):
+            return datetime.fromisoformat(text)
     at_ns = parse_timestamp(text)
     if at_ns is None or abs(at_ns) > MAX_TIME_NS:
         raise InstantError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
@@ -95,6 +102,8 @@ def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo 
             return last_ns - span_ns
         case TimeOfDay():
             return _resolve_time_of_day(instant, first_ns, last_ns, zone)
+        case datetime():
+            return int(instant.replace(tzinfo=zone).timestamp()) * NS + instant.microsecond * 1_000
         case _:
             return instant
 

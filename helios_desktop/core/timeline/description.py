@@ -249,6 +249,8 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
 
 def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
     since_ns, day = incident.since_ns, day_text(incident.since_ns, zone)
+    if over_ns is not None:
+        over_ns = max([over_ns, *(outage.ended_ns or 0 for outage in incident.outages if outage.is_harmful)])
     if over_ns is None or over_ns // NS == since_ns // NS:
         return f"{day}, {time_text(since_ns, zone, with_zone=True)}."
     end_day = "" if day_text(over_ns, zone) == day else f"{day_text(over_ns, zone)}, "

@@ -36,6 +36,7 @@ from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS, EpochNs
 
+NO_DATA_FOR: Final = "No data for"
 _UNSEEN: Final = frozenset({"no_data", "monitor_suspended"})
 _DISCONNECTED: Final = frozenset({"connection_lost", "connection_failed"})
 _RISE: Final = "latency_rise"
@@ -249,7 +250,7 @@ def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     )
     lost, rises = (sum(row.type in types for row in periods) for types in (_DISCONNECTED, {_RISE}))
     found = (
-        (unseen_ns >= NS, f"No data for {age_text(unseen_ns)}"),
+        (unseen_ns >= NS, f"{NO_DATA_FOR} {age_text(unseen_ns)}"),
         (lost, f"A connection was down {_times(lost)}" + (f", for {age_text(lost_ns)}" if lost_ns >= NS else "")),
         (rises, f"Latency rose sharply {_times(rises)}"),
     )

@@ -221,3 +221,12 @@ def test_help_is_short_and_begins_with_examples(recording: Path) -> None:
     text = command_line.parse(["export", str(recording), "--out", "-"]).get_help()
     assert text.index("Examples:") < text.index("--format FORMAT") < text.index("--log-level")
     assert len(text.splitlines()) <= 55
+
+
+async def test_time_from_the_csv_selects_its_row(recording: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    command = ["export", str(recording), "--format", "csv", "--out", "-"]
+    await command_line.run(command)
+    _header, first, *_rows, last = capsys.readouterr().out.splitlines()
+    await command_line.run([*command, "--since", last.partition(",")[0]])
+    rows = capsys.readouterr().out.splitlines()
+    assert (first in rows, last in rows) == (False, True)

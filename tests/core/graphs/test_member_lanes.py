@@ -57,7 +57,7 @@ def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
     lanes = member_lanes(periods, leads, 20)
     assert {node: [part[1:4] for part in parts] for node, parts in lanes.items()} == {
         "node1": [(10, 50, "leader"), (50, 60, "unknown"), (60, 90, "leader"), (90, 100, "unknown")],
-        "node2": [(10, 30, "follower"), (30, 40, "stopped"), (40, 100, "candidate")],
+        "node2": [(10, 30, "follower"), (30, 40, "down"), (40, 100, "candidate")],
         "node3": [(15, 25, "unknown"), (25, 100, "follower")],
         "removed late": [(10, 70, "follower")],
     }

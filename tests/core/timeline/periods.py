@@ -2,10 +2,9 @@
 
 from typing import Any
 
-from msgspec.structs import replace
-
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.timeline.faults import _is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of
@@ -20,8 +19,11 @@ def period(row_type: str, since_s: int, until_s: int | None, kind: RowKind = Row
 def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: Any) -> Row:
     incident = incident_of(cause, [node], since_s * NS, until_s and until_s * NS, **fields)
     main = incident.main
-    row = period("fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=main.severity)
-    return replace(row, is_loss=cause in {"stopped", "frozen"})
+    is_loss = _is_loss(main, incident, (until_s or since_s + 1) * NS)
+    severity = max(main.severity, Severity.WARNING) if is_loss else main.severity
+    return period(
+        "fault", since_s, until_s, RowKind.FAULTS, incident=incident, fault=main, severity=severity, is_loss=is_loss
+    )
 
 
 def outage(since_s: int, until_s: int, **fields: Any) -> Row:

@@ -22,7 +22,7 @@ NOW = START_S + 60
 AROUND = NOW - 5, NOW + 5
 HEALTHY, UNKNOWN, SLOW = "The cluster was healthy", "The health was unknown", "Replication was slow on node2"
 LED = "node1 was leader."
-CALM = f"{LED} Writes worked, and the cluster tolerated 1 failure."
+CALM = f"{LED} Writes worked, and the cluster could tolerate 1 failure."
 UNSEEN = "It is unknown whether writes worked."
 
 
@@ -92,7 +92,7 @@ def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
     assert (health.headline, duration, incident) == ("node3 was down", "for 1 s so far", stop.incident)
     assert (health.level, health.detail) == (Health.CRITICAL, f"{SLOW}. {LED} Writes were stopped.")
     members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]
-    assert members == [("", False, False), ("Slow", False, False), ("Stopped", True, True)]
+    assert members == [("", False, False), ("Slow", False, False), ("Down", True, True)]
     assert told(slow).duration == "for 10 s"
 
 
@@ -101,7 +101,7 @@ def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
     stop = fault("stopped", "node3", *AROUND, is_probable=True, severity=Severity.NOTICE)
     _leader, cut, stopped = told(fault("partitioned", "node2", *AROUND, spans=(span,)), stop).health.members.values()
     assert (cut.reachability, cut.since_ns) == (Reachability.PARTITIONED, AROUND[0] * NS)
-    assert (stopped.label, stopped.is_lost, stopped.is_stopped) == ("Probably stopped", True, False)
+    assert (stopped.label, stopped.is_lost, stopped.is_stopped) == ("Probably down", True, False)
 
 
 def test_recorded_loss_without_a_row_is_neither_a_fault_nor_healthy() -> None:
@@ -164,7 +164,7 @@ def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span:
 
 def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
     member = told(fault("slow_replication", "node2", *AROUND), loss("stopped", "node2")).health.members["node2"]
-    assert (member.label, member.is_lost) == ("Stopped", True)
+    assert (member.label, member.is_lost) == ("Down", True)
 
 
 @pytest.mark.parametrize(

@@ -202,7 +202,7 @@ def test_event_behind_a_lane_is_the_first_of_the_most_severe_of_its_node(live: F
 
 
 def test_each_fault_has_a_named_bar_from_its_beginning_to_its_end(qapp: QApplication) -> None:
-    bars = [FaultBar(100 * NS, 101 * NS, f"{NAMES[0]} stopped", True, ()), FaultBar(700 * NS, None, "slow", False, ())]
+    bars = [FaultBar(100 * NS, 101 * NS, f"{NAMES[0]} down", True, ()), FaultBar(700 * NS, None, "slow", False, ())]
     lanes = lanes_in(ClusterState())
     picture, texts = painted(lambda painter: lanes.paint_faults(painter, STYLE._replace(faults=bars)), LINE_Y)
     assert [(round(text.left), text.words) for text in texts] == [(106, "a down"), (706, "slow")]

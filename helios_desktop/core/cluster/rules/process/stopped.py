@@ -85,12 +85,12 @@ def _has_no_status(observer: ObserverState) -> bool:
 _START: Final = Step("Start {nodes}.")
 _READ_LOG: Final = Step("Look in the log of {host} for why it went down, around {at}.")
 _FIND_EXIT: Final = Step(
-    "Find out whether its process or its machine ended, around {at}.",
+    "Find out whether the process or the machine of {host} ended, around {at}.",
     "The journal of its service has the signal or the exit code, unless the machine went down.",
     ON_HOST + "{log}",
 )
 _FIND_CRASH: Final = Step(
-    "Find out what ended its process, around {at}.",
+    "Find out what ended the process of {host}, around {at}.",
     "The journal of its service has the signal or the exit code.",
     ON_HOST + "{log}",
 )

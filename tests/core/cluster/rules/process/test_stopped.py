@@ -9,7 +9,7 @@ from tests.support.polled_cluster import PolledCluster
 
 @pytest.mark.parametrize(
     ("failure", "cause"),
-    [(Cause.REFUSED, "probably stopped"), (Cause.NO_RESPONSE, "probably frozen"), (Cause.TIMEOUT, "unreachable")],
+    [(Cause.REFUSED, "probably down"), (Cause.NO_RESPONSE, "probably frozen"), (Cause.TIMEOUT, "unreachable")],
 )
 def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str) -> None:
     cluster = PolledCluster()
