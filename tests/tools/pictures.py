@@ -17,7 +17,7 @@ from typing import Final
 
 from PySide6.QtCore import QModelIndex, QPoint, QRect, QSettings, Qt
 from PySide6.QtGui import QPainter, QPixmap
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
@@ -43,6 +43,7 @@ from tests.support.fold_driver import START_S as CAPTURED_S
 from tests.support.recordings import written
 from tests.support.waiting import until
 from tests.support.window import main_window
+from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.small_png import save_small
 from tests.tools.terminal_picture import terminal_picture
 
@@ -97,6 +98,17 @@ async def slow_disk(_folder: Path) -> FakeCluster:
             break
         fake.now_s = observation.received_ns / NS
         fake.see(observation)
+    return fake
+
+
+async def real_outage(_folder: Path, until_s: int) -> FakeCluster:
+    """A recording of `make cluster`: the leader is killed at 0 s, a follower at 30 s, and both start at 90 s."""
+    recording = read_recording(RECORDINGS / "plain-leader-then-follower-killed.json.xz")
+    fake = FakeCluster(name="prod", environment="", start_s=recording.observations[0].received_ns // NS)
+    for observation in recording.observations:
+        if observation.received_ns <= recording.zero_ns + until_s * NS:
+            fake.now_s = observation.received_ns / NS
+            fake.see(observation)
     return fake
 
 
@@ -176,20 +188,37 @@ async def named_parts(window: MainWindow) -> QPixmap:
     )
     picture = QPixmap(window.width(), 2 * window.height())
     with QPainter(picture) as painter:
-        painter.setFont(ui_font(15))
         for take, parts in ((whole, first), (message, second)):
             painter.drawPixmap(0, 0, await take(window))
             for part in filter(None, parts):
-                name = f" {'/'.join(Path(inspect.getfile(type(part))).parts[-2:])} "
-                frame = QRect(part.mapTo(window, QPoint()), part.size()).adjusted(1, 1, -2, -2)
-                label = painter.boundingRect(frame, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignBottom, name)
-                painter.setPen(DARK.warning)
-                painter.drawRect(frame)
-                painter.fillRect(label, DARK.warning)
-                painter.setPen(DARK.background)
-                painter.drawText(label, name)
+                _frame(painter, part, "/".join(Path(inspect.getfile(type(part))).parts[-2:]))
             painter.translate(0, window.height())
     return picture
+
+
+async def labelled(window: MainWindow) -> QPixmap:
+    """The window with the names that its parts have in the guide."""
+    page, picture = window.panels, window.grab()
+    with QPainter(picture) as painter:
+        _frame(painter, page.header, "Headline")
+        _frame(painter, page.header.subscriptions, "Subscription toggles", is_below=True)
+        _frame(painter, page.charts, "Latency graphs")
+        _frame(painter, page.nodes, "Status panels", is_below=True)
+        _frame(painter, page.timeline, "Timeline")
+        _frame(painter, page.graph_list, "Custom metrics")
+    return picture
+
+
+def _frame(painter: QPainter, part: QWidget, name: str, *, is_below: bool = False) -> None:
+    painter.setFont(ui_font(15))
+    frame = QRect(part.mapTo(part.window(), QPoint()), part.size()).adjusted(1, 1, -2, -2)
+    label = painter.boundingRect(frame, Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignBottom, f" {name} ")
+    label.translate(0, label.height() if is_below else 0)
+    painter.setPen(DARK.warning)
+    painter.drawRect(frame)
+    painter.fillRect(label, DARK.warning)
+    painter.setPen(DARK.background)
+    painter.drawText(label, f" {name} ")
 
 
 def highest_peak(charts: GraphsPanel) -> QModelIndex:
@@ -256,6 +285,8 @@ PICTURES: Final[dict[str, DocsPicture]] = {
     "live": DocsPicture(tutorial, size=_FIRST_PX),
     "spike": DocsPicture(tutorial, message, _FIRST_PX),
     "window-parts": DocsPicture(tutorial, named_parts, _FIRST_PX),
+    "window-guide": DocsPicture(partial(real_outage, until_s=140), labelled, LARGE_PX),
+    "real-outage": DocsPicture(partial(real_outage, until_s=80), explained, LARGE_PX),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
     "terminal": DocsPicture(slow_disk, terminal),
     "raft-election": DocsPicture(election, _GRAPHS),

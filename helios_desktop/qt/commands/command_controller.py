@@ -51,7 +51,9 @@ class CommandController:
         tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (
             Action(PALETTE, "Find &anything…", self.palette.open, MenuSection.SEARCH, SEARCH_KEYS, tip=tip),
-            Action("help.docs", "&Documentation", self._show_docs, MenuSection.HELP, "F1", synonyms="manual tutorial"),
+            Action(
+                "help.docs", "&Documentation", self._show_docs, MenuSection.HELP, "F1", synonyms="guide manual tutorial"
+            ),
             Action(
                 "shortcuts.show",
                 "&Keyboard shortcuts",

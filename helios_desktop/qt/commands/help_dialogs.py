@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QDialog, QHBoxLayout, QListWidget, QMessageBox, QT
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
-_PAGES: Final = ("tutorial.md", "how-to/*.md", "explanation/*.md", "rules.md", "reference/*.md")
+_PAGES: Final = ("window.md", "tutorial.md", "how-to/*.md", "explanation/*.md", "rules.md", "reference/*.md")
 _PICTURE_PX: Final = 720
 
 

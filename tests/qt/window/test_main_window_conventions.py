@@ -28,7 +28,9 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
     assert watching.menuBar().isVisible()
     choose_action(watching.commands["help.docs"])
     (docs,) = watching.findChildren(DocsDialog)
-    assert "demo" in docs.text.toPlainText()
+    guide = docs.text.toPlainText()
+    assert guide.startswith("A guide to the window")
+    assert [action.keys for action in watching.commands if action.keys.partition("; ")[0] not in guide] == []
     docs.text.setSource(docs.text.source().resolved(QUrl("explanation/incidents.md")))
     assert docs.pages.currentItem().text() == "Incidents and alerts"
     choose_action(watching.commands["help.about"])
