@@ -30,7 +30,7 @@ Mood = Literal["calm", "elections", "errors"]
 NODES: Final = ("node1", "node2", "node3")
 
 
-def _messages(second: int, mood: Mood, term: int, rng: random.Random) -> Iterator[tuple[str, str, object]]:
+def messages_at(second: int, mood: Mood, term: int, rng: random.Random) -> Iterator[tuple[str, str, object]]:
     """Yield the node, type and data of what is sent in this second of the cluster's life."""
     leader, index = NODES[term % 3], 10 * second
     if mood == "elections" and second % 20 == 0:
@@ -74,7 +74,7 @@ async def record_days(
         term += mood == "elections" and second % 20 == 0
         frames = [
             Observation(node, 1, at_ns + number * 1_000_000, Kind.FRAME, message_text(message_type, data))
-            for number, (node, message_type, data) in enumerate(_messages(second, mood, term, rng))
+            for number, (node, message_type, data) in enumerate(messages_at(second, mood, term, rng))
         ]
         monitor.apply(*frames, tick(at_ns + NS // 2))
         if second % 3_600 == 0:

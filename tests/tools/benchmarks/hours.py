@@ -9,9 +9,24 @@ from tests.tools.benchmarks.figure import Figure
 from tests.tools.benchmarks.process import output
 
 HOURS: Final = 8.0
+MAX_HOURS: Final = 73
 
 
 def measure(is_tiny: bool) -> list[Figure]:
+    """Return the leak with lowered limits, and where the memory ends with the usual ones."""
+    return [*leak(is_tiny), *plateau(is_tiny)]
+
+
+def plateau(is_tiny: bool) -> list[Figure]:
+    """Run three clusters in virtual time until the memory no longer grows, but for at most `MAX_HOURS`."""
+    hourly = json.loads(output("days_client", str(0.2 if is_tiny else MAX_HOURS)))
+    return [
+        Figure("a window on three clusters: most memory", max(hourly), "MiB", most=500),
+        Figure("run until its growth had ended", len(hourly) - 1, "hours", most=MAX_HOURS - 1),
+    ]
+
+
+def leak(is_tiny: bool) -> list[Figure]:
     """Run the demo fifty times as fast, and return what the last quarter of the time adds."""
     samples = np.array(json.loads(output("hours_client", str(0.01 if is_tiny else HOURS), "8" if is_tiny else "96")))
     # What fills up at first, such as the log in memory and Python's own pools, is not a leak.

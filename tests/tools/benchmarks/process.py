@@ -47,7 +47,7 @@ def running(module: str, *arguments: str) -> Iterator[Lines]:
 def output(module: str, *arguments: str) -> str:
     """Run it to its end; gives what it printed. Raises `CalledProcessError` where it failed."""
     command = _command(module, arguments)
-    return subprocess.run(command, stdout=subprocess.PIPE, text=True, cwd=ROOT, timeout=900, check=True).stdout
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, cwd=ROOT, timeout=3_600, check=True).stdout
 
 
 def _command(module: str, arguments: tuple[str, ...]) -> list[str]:

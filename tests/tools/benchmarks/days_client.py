@@ -1,0 +1,87 @@
+"""A window on three clusters, with the usual limits: `python -m tests.tools.benchmarks.days_client HOURS` prints JSON.
+
+Time is virtual, so the messages go straight to real monitors with real journals, without sockets.
+"""
+
+import os
+import random
+import sys
+import tempfile
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.journal.writer_thread import RunInfo
+from helios_desktop.core.model.observation import Phase
+from helios_desktop.demo.demo_cluster import DemoOptions
+from helios_desktop.plugins import register_plugins
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.timestamps import NS
+from tests.support.fakes import START_S, FakeCluster, open_cluster
+from tests.support.helios_days import NODES, messages_at
+from tests.support.waiting import until
+from tests.tools.benchmarks.process import resident_mib
+from tests.tools.benchmarks.whole_program import measure_program
+
+_LEVEL_HOURS: Final = 8
+"""Growth has ended if so many hours add less than 1 %."""
+_FULL_HOURS: Final = 20  # by then, a series with a sample every 5 s is full
+_TURN_S: Final = 600
+
+
+async def _open(journal: Path) -> FakeCluster:
+    run = RunInfo(START_S * NS, "0", FOLD_VERSION, {"cluster": journal.stem})
+    appender = JournalAppender(journal, run, limits=lambda: RetentionLimits(age_s=1e10))
+    await appender.open()
+    cluster = FakeCluster(name=journal.stem, environment="", appender=appender)
+    for node in NODES:
+        cluster.phase(node, Phase.LIVE)
+    return cluster
+
+
+def _run_second(cluster: FakeCluster, second: int, rng: random.Random) -> None:
+    """Send what a calm cluster does, and also the leader's latency every second and ten metrics per node every 5 s."""
+    cluster.now_s = START_S + second
+    for message in messages_at(second, "calm", 3, rng):
+        cluster.frame(*message)
+    stats = {"count": 100, "avg_value_ms": 2 + rng.random(), "min_value_ms": 1.0, "max_value_ms": 6.0}
+    cluster.frame(NODES[0], "latency", {"aggregated": {"append_entries": stats}})
+    if second % 5 < len(NODES):
+        metrics = {f"gauge_{number}": {"type": "gauge", "value": rng.randrange(50)} for number in range(10)}
+        cluster.frame(NODES[second % 5], "custom_metrics", metrics)
+    cluster.tick()
+
+
+async def measure(window: MainWindow, _host: WindowHost, folder: Path, max_hours: float) -> list[float]:
+    """Return the resident memory in MiB at the start and after each hour. The clusters take turns in the window."""
+    clusters = [await _open(folder / f"{name}.journal") for name in "abc"]
+    opened = [open_cluster(cluster.monitor) for cluster in clusters]
+    rng, hourly = random.Random(1), [resident_mib(os.getpid())]
+    for second in range(1, round(max_hours * 3_600) + 1):
+        for cluster in clusters:
+            _run_second(cluster, second, rng)
+        if second % 60 == 0:
+            for cluster in clusters:
+                await cluster.monitor.flush_recording()
+        if second % _TURN_S == 0:
+            window.view.navigator.show(opened[second // 3_600 % len(opened)])
+            window.pacer.refresh()
+            await until(lambda: not (window.panels.timeline.is_loading or window.panels.charts.is_loading))
+        if second % 3_600 == 0:
+            hourly.append(resident_mib(os.getpid()))
+            if len(hourly) > _FULL_HOURS + _LEVEL_HOURS and max(hourly) < 1.01 * max(hourly[:-_LEVEL_HOURS]):
+                break
+    for cluster in clusters:
+        await cluster.monitor.close_recording()
+    return hourly
+
+
+if __name__ == "__main__":
+    register_plugins()
+    with tempfile.TemporaryDirectory() as name:
+        measured = partial(measure, folder=Path(name), max_hours=float(sys.argv[1]))
+        sys.exit(measure_program(Path(name), DemoOptions(), measured))
