@@ -71,7 +71,7 @@ $(UV):
 	build/uv/bin/python -m pip install --quiet uv
 
 # The address of the index stays out of the files.
-COMPILE = $(UV) pip compile $(UPGRADE) --quiet --universal --generate-hashes --no-header --no-annotate \
+COMPILE = $(UV) pip compile $(UPGRADE) --quiet --universal --generate-hashes --custom-compile-command "make lock" --no-annotate \
 	--no-emit-index-url --no-emit-find-links --python-version 3.11
 UPGRADE = --upgrade
 # The first lock decides the versions; the others follow it.

@@ -66,6 +66,5 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     if item.get_closest_marker("real_server") is None or "PYTEST_XDIST_WORKER" not in os.environ:
         return (yield)
     # Each worker has its temporary folder inside the one of the run.
-    # A singleton can be acquired again, which the second run of a starved test does.
-    with FileLock(Path(item.config.option.basetemp).with_name("server.lock"), is_singleton=True):
+    with FileLock(Path(item.config.option.basetemp).with_name("server.lock")):
         return (yield)

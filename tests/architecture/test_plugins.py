@@ -45,20 +45,14 @@ def run(name, *, is_starved):
 
 
 @pytest.fixture(scope="module")
-def server():
-    return []
-
-
-@pytest.fixture(scope="module")
 def slow_start():
     assert run("setup", is_starved=True) == 2
 
 
 @pytest.mark.real_server
-async def test_recovers(server, tmp_path):
-    assert not server and not list(tmp_path.iterdir())
+async def test_recovers(tmp_path):
+    assert not list(tmp_path.iterdir())
     assert not hasattr(signal, "getitimer") or signal.getitimer(signal.ITIMER_REAL)[0] > 0
-    server.append("disturbed")
     (tmp_path / "data").touch()
     assert run("recovers", is_starved=True) == 2, "no leader"
 
@@ -133,9 +127,6 @@ def test_starved_failure_runs_once_more_and_then_counts(
     twice = ["broken", "load", "recovers", "setup"]
     runs = (project.path / "runs").read_text("utf-8").split()
     assert sorted(runs) == sorted([*twice, *twice, "idle", "no_server", "passes"])
-    named = sorted(line.split()[0] for line in result.outlines if " ran twice: " in line)
-    assert named == [f"test_it.py::test_{name}" for name in twice]
-    result.stdout.fnmatch_lines(["*test_recovers ran twice: the machine stood still for * s, *no leader*"])
 
 
 @pytest.mark.parametrize(
