@@ -62,6 +62,7 @@ def _takes_result(scope: ast.AST, task: str) -> bool:
     return any(ast.unparse(node) in uses for node in ast.walk(scope) if isinstance(node, ast.Await | ast.Call))
 
 
+@pytest.mark.slow
 def test_every_task_is_watched() -> None:
     texts = {path.relative_to(ROOT).as_posix(): path.read_text("utf-8") for path in SOURCES}
     found = [

@@ -1,5 +1,6 @@
 """`helios-desktop SOURCE` with neither a display nor a terminal."""
 
+import pytest
 from msgspec.structs import replace
 
 from helios_desktop.cli.overview import _members, show_overview
@@ -28,6 +29,7 @@ async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
     assert text.count("node1  ★") == 1
 
 
+@pytest.mark.slow
 async def test_pipe_gets_no_paragraph_only_because_the_clients_pause() -> None:
     cluster = PolledCluster(3)
     for revision in range(2, 5):

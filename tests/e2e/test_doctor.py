@@ -10,6 +10,8 @@ import pytest
 from tests.e2e.without_qt import WITHOUT_QT, run
 from tests.support.systems import posix_processes
 
+pytestmark = pytest.mark.slow
+
 FAILING = """
 import sys
 from helios_desktop import __main__
@@ -33,7 +35,6 @@ def test_doctor_works_without_qt_and_without_a_display(tmp_path: Path) -> None:
     assert (steps["windows"], steps["settings"]) == ("note", "ok")
 
 
-@pytest.mark.slow
 def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tmp_path: Path) -> None:
     code, out, err = run(["-c", FAILING], {}, tmp_path)
     assert (code, out) == (1, "")

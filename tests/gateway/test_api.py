@@ -74,6 +74,7 @@ async def received(connected: aiohttp.ClientWebSocketResponse, *types: str) -> A
     return message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("query", ["", "&node=node1"])
 async def test_messages_of_the_guide_arrive_as_given_and_unmarked(gateway: NodeGateway, query: str) -> None:
     async with client(gateway.url, query) as connected:
@@ -155,6 +156,7 @@ def test_node_does_not_have_to_know_its_total_uptime() -> None:
         assert gateway.url
 
 
+@pytest.mark.slow
 async def test_threads_publish_in_order_while_a_function_waits() -> None:
     is_free, is_called = threading.Event(), threading.Event()
 
@@ -180,6 +182,7 @@ async def test_threads_publish_in_order_while_a_function_waits() -> None:
         assert [int(text[1:]) for text in texts if text[0] == name] == list(range(100))
 
 
+@pytest.mark.slow
 async def test_last_message_arrives_before_the_gateway_ends_and_later_ones_are_dropped() -> None:
     with node_gateway() as gateway:
         async with client(gateway.url) as connected:
@@ -245,6 +248,7 @@ async def test_wrong_value_is_logged_once_and_skipped(
     assert caplog.text.count(f"skipped state_change: `{next(iter(wrong))}`") == 1
 
 
+@pytest.mark.slow
 async def test_rpc_without_a_mean_does_not_hide_the_others() -> None:
     unmeasured = {"count": 0, "avg_value_ms": math.nan, "min_value_ms": math.inf, "max_value_ms": 0}
     with node_gateway(latency=lambda: {"aggregated": EXAMPLES["latency"]["aggregated"] | {"x": unmeasured}}) as gateway:

@@ -104,6 +104,7 @@ def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, mo
     assert (node.latency(), delivered) == ({"aggregated": {"append_entries": totals}}, ["next_node_idx"] * 4)
 
 
+@pytest.mark.slow
 async def test_printed_commands_work_and_a_closed_terminal_leaves_nothing_behind(tmp_path: Path) -> None:
     async with running_example(tmp_path, "--nodes", "1") as running:
         async with aiohttp.ClientSession(f"http://{running.addresses}") as http:
@@ -125,6 +126,7 @@ async def test_printed_commands_work_and_a_closed_terminal_leaves_nothing_behind
     assert ("Traceback" in running.output, await asyncio.to_thread(os.listdir, tmp_path)) == (False, [])
 
 
+@pytest.mark.slow
 async def test_port_in_use_ends_the_cluster_with_advice(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         async with running_example(tmp_path, "--nodes", "1", "--port", str(taken.getsockname()[1])) as running:
@@ -132,6 +134,7 @@ async def test_port_in_use_ends_the_cluster_with_advice(tmp_path: Path) -> None:
     assert re.search(r"node1 cannot open the port of its gateway: .* Choose other ports", running.output)
 
 
+@pytest.mark.slow
 async def test_port_that_leaves_no_room_for_the_other_nodes_is_refused(tmp_path: Path) -> None:
     async with running_example(tmp_path, "--port", "65534") as running:
         assert "--port must be between 1 and 65533" in running.output

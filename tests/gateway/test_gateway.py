@@ -57,6 +57,7 @@ async def test_each_running_node_has_a_port() -> None:
         await until(lambda: is_open(ports["node4"].url))
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(IS_WINDOWS, reason="there, asyncio leaves such a socket to the garbage collector")
 @pytest.mark.parametrize("iterations", range(5))
 async def test_connection_that_arrives_while_the_port_closes_is_closed(iterations: int) -> None:
@@ -237,6 +238,7 @@ sys.exit(main(sys.argv[1:]))
     assert process.returncode == 1
 
 
+@pytest.mark.slow
 @posix_processes
 async def test_ctrl_c_during_imports_prints_no_traceback() -> None:
     program = """

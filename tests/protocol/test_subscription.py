@@ -22,6 +22,7 @@ from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.guide_messages import UNSUBSCRIBE_FRAME
 
 
+@pytest.mark.slow
 @given(st.frozensets(st.sampled_from(Topic)))
 def test_subscribe_contains_all_seven_topics(topics: frozenset[Topic]) -> None:
     text = subscribe_frame(topics)

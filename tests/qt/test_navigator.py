@@ -49,6 +49,7 @@ async def past(window: MainWindow, fake: FakeCluster) -> MainWindow:
 # Into the past, and back
 
 
+@pytest.mark.slow
 async def test_selected_time_shows_the_past_while_live_goes_on(past: MainWindow, fake: FakeCluster) -> None:
     assert past.view.live is fake.monitor
     assert past.view.state.health.leader == "node1"
@@ -60,12 +61,14 @@ async def test_selected_time_shows_the_past_while_live_goes_on(past: MainWindow,
     assert past.panels.header.live.text().startswith("Now: node1 is not responding")
 
 
+@pytest.mark.slow
 async def test_a_selected_time_is_marked_in_words_and_in_colour(past: MainWindow) -> None:
     header = past.panels.header
     assert (header.badge.text(), header.time.text()) == ("DEMO", "as it was at 22:15:02")
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["key", "button", "menu"])
 async def test_three_ways_lead_back_to_live(past: MainWindow, fake: FakeCluster, way: str) -> None:
     match way:
@@ -81,6 +84,7 @@ async def test_three_ways_lead_back_to_live(past: MainWindow, fake: FakeCluster,
     assert past.panels.header.badge.text() == "DEMO"
 
 
+@pytest.mark.slow
 async def test_selection_stays_at_another_time_but_not_in_another_cluster(
     window: MainWindow, fake: FakeCluster
 ) -> None:
@@ -106,6 +110,7 @@ async def test_selection_stays_at_another_time_but_not_in_another_cluster(
     assert chosen() == (None, "")
 
 
+@pytest.mark.slow
 async def test_a_recording_without_anything_live_is_closed_instead(
     window: MainWindow, fake: FakeCluster, tmp_path: Path
 ) -> None:
@@ -129,6 +134,7 @@ class SameJournal(SpyMonitor):
         return self.journal
 
 
+@pytest.mark.slow
 async def test_selected_time_stays_when_a_new_monitor_records_the_same_journal(
     past: MainWindow, fake: FakeCluster
 ) -> None:
@@ -143,6 +149,7 @@ async def test_selected_time_stays_when_a_new_monitor_records_the_same_journal(
     assert past.view.source is successor
 
 
+@pytest.mark.slow
 async def test_switching_clusters_leaves_the_selected_time(past: MainWindow) -> None:
     other = FakeCluster(name="other", environment="")
     show(past.view, other.monitor)
@@ -150,6 +157,7 @@ async def test_switching_clusters_leaves_the_selected_time(past: MainWindow) -> 
     assert past.windowTitle() == "other · Helios"
 
 
+@pytest.mark.slow
 async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: MainWindow, fake: FakeCluster) -> None:
     press(past, "Ctrl+Shift+A")
     assert past.view.is_covered
@@ -157,6 +165,7 @@ async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: Ma
     assert (past.view.is_covered, past.view.now_ns) == (False, fake.now_ns - 30 * NS)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
 async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster, tmp_path: Path) -> None:
     """On Windows, an open file can be neither moved nor deleted."""
@@ -190,6 +199,7 @@ async def test_what_has_just_happened_can_be_selected_before_it_is_saved(fake: F
 # Moving
 
 
+@pytest.mark.slow
 async def test_arrow_keys_select_a_time_and_leave_the_range(past: MainWindow) -> None:
     view, graphs = past.view, drawn(past.panels.charts)
     graphs.setFocus()
@@ -200,6 +210,7 @@ async def test_arrow_keys_select_a_time_and_leave_the_range(past: MainWindow) ->
     assert (view.now_ns < before_ns, drawn(graphs).visible_ns()) == (True, visible)
 
 
+@pytest.mark.slow
 async def test_choosing_a_row_selects_its_time(past: MainWindow, fake: FakeCluster) -> None:
     number = fake.monitor.log.first
     at_ns = fake.monitor.log[number].at_ns
@@ -213,6 +224,7 @@ async def test_choosing_a_row_selects_its_time(past: MainWindow, fake: FakeClust
 # What it cannot do
 
 
+@pytest.mark.slow
 async def test_no_control_of_a_replay_reaches_the_cluster(
     past: MainWindow, host: FakeHost, fake: FakeCluster, demo: FakeDemo, tmp_path: Path
 ) -> None:
@@ -238,6 +250,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     assert (demo.faults, host.configs, host.demos) == ([], [], 0)
 
 
+@pytest.mark.slow
 async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incident(
     window: MainWindow, host: FakeHost, fake: FakeCluster, tmp_path: Path
 ) -> None:
@@ -251,6 +264,7 @@ async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incide
 # Opening
 
 
+@pytest.mark.slow
 async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path) -> None:
     paths = [tmp_path / "cp1.log", tmp_path / "cp2.log"]
     files = [QUrl.fromLocalFile(str(path)) for path in paths]
@@ -270,6 +284,7 @@ async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_
     await until(lambda: host.recordings == paths)
 
 
+@pytest.mark.slow
 async def test_error_opening_a_recording_is_shown_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
@@ -278,6 +293,7 @@ async def test_error_opening_a_recording_is_shown_in_the_window(
     await until(lambda: window.panels.banner.text == host.error)
 
 
+@pytest.mark.slow
 async def test_the_first_page_and_the_menu_ask_for_a_recording(
     window: MainWindow, tmp_path: Path, host: FakeHost
 ) -> None:
@@ -295,6 +311,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
     await until(lambda: host.recordings == [path])
 
 
+@pytest.mark.slow
 async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     past: MainWindow, fake: FakeCluster
 ) -> None:

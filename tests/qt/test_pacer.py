@@ -55,6 +55,7 @@ def test_slow_frame_is_logged(
     qtbot.waitUntil(lambda: any(message.startswith("slow frame") for message in caplog.messages))
 
 
+@pytest.mark.slow
 def test_refresh_rate_is_limited_and_the_last_update_is_drawn(qtbot: QtBot, stage: PacerStage) -> None:
     stage.show(qtbot)
     clock = QElapsedTimer()

@@ -125,6 +125,7 @@ def click_row(window: MainWindow, words: str) -> None:
     user.click_row(window.panels.timeline.rows, model.index(number))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("night")
 async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     charts = window.panels.charts
@@ -144,6 +145,7 @@ async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     await check(window, "isolated")
 
 
+@pytest.mark.slow
 async def test_selection_stays_while_rows_arrive_and_a_filter_is_exported(
     window: MainWindow, night: FakeCluster
 ) -> None:
@@ -170,6 +172,7 @@ async def test_selection_stays_while_rows_arrive_and_a_filter_is_exported(
     dialog.reject()
 
 
+@pytest.mark.slow
 async def test_silent_node_and_topic_that_is_off_do_not_look_live(window: MainWindow, night: FakeCluster) -> None:
     button = window.panels.header.subscriptions
     user.click(button)
@@ -187,6 +190,7 @@ async def test_silent_node_and_topic_that_is_off_do_not_look_live(window: MainWi
     await check(window, "no-data")
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("night")
 async def test_node_range_and_past_incident(window: MainWindow) -> None:
     charts = window.panels.charts
@@ -262,6 +266,7 @@ class Tour:
         ]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("night")
 async def test_tour_of_the_graphs(window: MainWindow) -> None:
     tour, charts = Tour(window), window.panels.charts
@@ -288,6 +293,7 @@ async def test_tour_of_the_graphs(window: MainWindow) -> None:
     check_text("graphs-tour", tour.lines)
 
 
+@pytest.mark.slow
 async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> None:
     tour, timeline = Tour(window), window.panels.timeline
     header, rows = timeline.header, timeline.rows
@@ -315,6 +321,7 @@ async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> N
     check_text("timeline-tour", tour.lines)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["go-leader-and-two-of-five-killed", "etcd-third-restart", "logs"])
 async def test_tour_of_a_real_recording(
     hidden_window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str

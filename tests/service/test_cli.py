@@ -63,6 +63,7 @@ def test_new_files_are_private_whatever_the_umask_was(arguments: list[str]) -> N
     assert os.umask(0o077) == 0o077
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", [["--help"], ["user", "list"]])
 def test_help_and_accounts_do_not_load_the_service(arguments: list[str], tmp_path: Path) -> None:
     command = [sys.executable, "-X", "importtime", "-m", "helios_desktop.service", *arguments]

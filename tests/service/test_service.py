@@ -63,6 +63,7 @@ async def test_shutdown_without_clients_is_immediate() -> None:
         assert await asyncio.wait_for(item.ending, 60) is True
 
 
+@pytest.mark.slow
 @posix_processes
 async def test_second_signal_stops_immediately() -> None:
     async with running(Config(server=ServerSettings(drain_s=3600))) as item:

@@ -92,6 +92,7 @@ def test_own_home_is_used_until_another_user_has_a_folder_in_it(tmp_path: Path, 
     assert environment["HOME"] != str(tmp_path)
 
 
+@pytest.mark.slow
 @as_root
 @pytest.mark.parametrize("module", ["helios_desktop", "helios_desktop.service"])
 def test_both_programs_ignore_the_folders_of_another_user(tmp_path: Path, home: Path, module: str) -> None:

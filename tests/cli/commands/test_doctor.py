@@ -47,6 +47,7 @@ def test_failed_step_sets_exit_code_and_json_has_an_object_per_step(settings: Se
     }
 
 
+@pytest.mark.slow
 async def test_test_alert_prints_a_line_per_target_and_sets_the_exit_code(settings: SettingsFile) -> None:
     def command(code: str) -> str:
         return shlex.join([sys.executable, "-c", code])

@@ -55,6 +55,7 @@ def recording(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 async def test_live_export_contains_the_received_messages(
     tmp_path: Path, err: io.StringIO, file_format: Format
@@ -78,6 +79,7 @@ async def test_live_export_contains_the_received_messages(
         assert f"2 records in {path}" in err.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 async def test_export_warns_of_gaps_that_its_filter_hides(
     recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format
@@ -98,6 +100,7 @@ async def test_periodic_messages_are_left_out_unless_asked_for(
     assert ("are left out. To include them, add --periodic." in err.getvalue()) is not has_status
 
 
+@pytest.mark.slow
 async def test_export_filters_by_type(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "out"
     await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, types=frozenset({"status"}))
@@ -137,6 +140,7 @@ async def test_unwritable_path_is_found_before_recording(tmp_path: Path, err: io
     assert not hasattr(cluster, "monitor")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 async def test_recording_is_exported_in_each_format(
     recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format
@@ -177,6 +181,7 @@ async def test_unknown_event_type_is_a_warning(recording: Path, tmp_path: Path, 
     assert "0 rows in" in err.getvalue()
 
 
+@pytest.mark.slow
 async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
     for source, for_s in ((recording, None), (cluster_of(phase(Phase.LIVE), STATUS), 0.3)):
         path = tmp_path / "out.html"

@@ -70,6 +70,7 @@ async def test_tail_says_once_that_it_leaves_out_periodic_messages(out: OutputSt
     assert err.getvalue().count("are left out. To see them, add --periodic.") == 1
 
 
+@pytest.mark.slow
 async def test_tail_json_has_one_object_per_line(out: OutputStream, err: OutputStream) -> None:
     await run(monitor_of(phase(Phase.LIVE), STATUS), out, err, as_json=True)
     records = [json.loads(line) for line in out.getvalue().splitlines()]
@@ -92,6 +93,7 @@ async def test_raw_tail_prints_the_responses_of_etcd(out: OutputStream, err: Out
     assert out.getvalue() == text + "\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_raw", [True, False])
 async def test_tail_filters_by_type(out: OutputStream, err: OutputStream, is_raw: bool) -> None:
     await run(
@@ -107,6 +109,7 @@ async def test_tail_filters_by_type(out: OutputStream, err: OutputStream, is_raw
     assert quality.startswith("  gw:8080 (node1): 2 messages")
 
 
+@pytest.mark.slow
 async def test_tail_filters_by_node(out: OutputStream, err: OutputStream) -> None:
     other = OutputStream()
     await run(monitor_of(phase(Phase.LIVE), STATUS, PONG), out, err, events=EventFilter(nodes=frozenset({"node1"})))
@@ -115,6 +118,7 @@ async def test_tail_filters_by_node(out: OutputStream, err: OutputStream) -> Non
     assert "  status  " not in other.getvalue()
 
 
+@pytest.mark.slow
 async def test_tail_filters_by_severity_and_hides_periodic_messages(out: OutputStream, err: OutputStream) -> None:
     for events in (
         EventFilter(severities=frozenset({Severity.WARNING, Severity.CRITICAL})),
@@ -182,6 +186,7 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
     assert await run(monitor, out, err) == ExitCode.SUCCESS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS, Cause.SSH_DENIED])
 async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: OutputStream, cause: Cause) -> None:
     lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.BACKOFF, cause)
@@ -203,6 +208,7 @@ async def test_declined_ssh_login_stops_tail(out: OutputStream, err: OutputStrea
     assert "gw:8080: SSH login" in err.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_refused_first", [True, False])
 async def test_refused_password_at_one_gateway_does_not_stop_the_others(
     out: OutputStream, err: OutputStream, is_refused_first: bool
@@ -216,6 +222,7 @@ async def test_refused_password_at_one_gateway_does_not_stop_the_others(
     assert "2 messages" in err.getvalue()
 
 
+@pytest.mark.slow
 async def test_refused_rest_request_is_an_event(out: OutputStream, err: OutputStream) -> None:
     refused = phase(Phase.LIVE, Cause.REST_REFUSED, "latency, uptime")
     assert await run(monitor_of(phase(Phase.LIVE), STATUS, refused), out, err) == ExitCode.SUCCESS
@@ -255,6 +262,7 @@ async def test_output_on_full_disk_is_an_error(err: OutputStream) -> None:
     assert os.strerror(errno.ENOSPC) in err.getvalue()
 
 
+@pytest.mark.slow
 async def test_output_without_unicode_has_all_lines(err: OutputStream) -> None:
     class Ascii(OutputStream):
         encoding = "ascii"

@@ -58,6 +58,7 @@ async def test_why_shows_the_selected_incident_also_if_a_newer_one_begins() -> N
         assert shown(view).partition("Why?")[2] == newest
 
 
+@pytest.mark.slow
 async def test_pause_freezes_the_view_and_says_so() -> None:
     monitor = PlayedMonitor(captured("leader_killed", 5))
     view = view_of(monitor)

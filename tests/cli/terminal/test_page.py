@@ -41,6 +41,7 @@ def test_smallest_terminal_has_all_panels_with_fewer_columns(slow_disk: PlayedMo
     assert "Quit" in text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(200, 50), (80, 24), (80, 23), (61, 19), (40, 12), (20, 5)])
 def test_each_panel_fills_any_size_and_has_an_ascii_form(slow_disk: PlayedMonitor, size: tuple[int, int]) -> None:
     for monitor in (slow_disk, PlayedMonitor(), PlayedMonitor(scenario(20, elections=[10]))):

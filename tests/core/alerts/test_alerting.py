@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.monitor import Monitor
@@ -11,6 +13,7 @@ from tests.support.fold_driver import NS
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 
 
+@pytest.mark.slow
 def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.run(20, but=("node3",))
@@ -20,6 +23,7 @@ def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
     assert [alert.until_ns is not None for alert in cluster.alerting.all] == [True]
 
 
+@pytest.mark.slow
 def test_each_outage_of_an_incident_notifies() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     for _outage in range(5):
@@ -37,6 +41,7 @@ def test_unwanted_kind_neither_notifies_nor_is_listed() -> None:
     assert not cluster.alerting.all
 
 
+@pytest.mark.slow
 def test_alert_that_is_active_after_quiet_hours_notifies_then() -> None:
     cluster = ClusterWithMonitor(NIGHTS)
     cluster.clock = NIGHT
@@ -50,6 +55,7 @@ def test_alert_that_is_active_after_quiet_hours_notifies_then() -> None:
     assert cluster.news == [("node3", False)]
 
 
+@pytest.mark.slow
 def test_alert_that_is_resolved_in_quiet_hours_notifies_when_they_end() -> None:
     cluster = ClusterWithMonitor(NIGHTS)
     cluster.run(20, but=("node3",))

@@ -1,5 +1,6 @@
 """Logs of several gateways can be merged in any order, and stay small."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -48,6 +49,7 @@ def logs(draw: st.DrawFn) -> NotificationLog:
     return {entry.active.id: entry}
 
 
+@pytest.mark.slow
 @given(logs(), logs(), logs())
 def test_order_of_merges_does_not_matter(one: NotificationLog, two: NotificationLog, three: NotificationLog) -> None:
     assert merged(one, one) == one

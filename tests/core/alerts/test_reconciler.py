@@ -207,6 +207,7 @@ def updates(watchers: Watchers) -> list[int]:
 NO_DATA = View(ClusterState(), ConditionReport(unknown=frozenset({"incident"})))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("skew_s", [0, 2, -2, -18_000])
 @pytest.mark.parametrize("calm_s", [4, 12])
 @pytest.mark.parametrize("has_predecessor", [True, False])

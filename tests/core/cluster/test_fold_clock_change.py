@@ -27,6 +27,7 @@ def fold_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore]:
     return state, book
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_clock_shift_corrects_state_and_series(capture: Path, by_ns: int) -> None:

@@ -101,12 +101,14 @@ def oddity(rng: random.Random, index: int) -> dict[str, Any]:
     return rng.choice(choices)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 10])
 @pytest.mark.parametrize(("nodes", "watched"), [(1, 1), (3, 1), (5, 5)])
 def test_calm_cluster_is_rarely_judged(nodes: int, watched: int, writes: int) -> None:
     assert share_skipped(plain_cluster(1, nodes, watched, writes, 0)) > 0.7
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize(
     "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed not in QUICK_SEEDS)) for seed in range(110 * SCALE)]
@@ -147,6 +149,7 @@ def test_routine_message_outdates_only_the_figures() -> None:
     assert guide.state.outdated is Outdated.FIGURES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "commits",
     [
@@ -165,6 +168,7 @@ def test_pause_in_the_commits_is_judged_at_once(commits: list[Any], watched: tup
     share_skipped(driver.observations)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("waiting", [{"last_log": 102}, {"applied_index": 98}])
 @pytest.mark.parametrize("node", THREE[:2])
 def test_entries_that_wait_in_an_idle_cluster_are_judged_at_once(waiting: dict[str, int], node: str) -> None:
@@ -191,6 +195,7 @@ def test_follower_that_only_catches_up_does_not_show_that_writes_work() -> None:
     assert (before, driver.state.health.writes) == (Writes.WORKING, Writes.IDLE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("quiet_s", [0, 2, 3])
 @pytest.mark.parametrize("watched", [THREE, THREE[:1]])
 def test_last_contact_of_a_peer_is_judged_as_at_every_tick(quiet_s: int, watched: tuple[str, ...]) -> None:
@@ -227,6 +232,7 @@ def test_leader_without_a_name_is_judged_as_at_every_tick() -> None:
     share_skipped(driver.observations)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "odd",
     [{"state": "Candidate"}, {"leader": ""}, {"term": 2}, {"members": (*THREE, "node4")}, {"commit": 1}],

@@ -247,6 +247,7 @@ PROFILES = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(PROFILES, PROFILES)
 def test_saved_clusters_are_read_back(
     tmp_path_factory: pytest.TempPathFactory, old: SavedCluster, new: SavedCluster

@@ -134,6 +134,7 @@ def test_frames_have_the_original_text(tmp_path: Path) -> None:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 def test_progress_rises_to_one(tmp_path: Path, many: list[Event], file_format: Format) -> None:
     reported: list[float] = []
@@ -143,6 +144,7 @@ def test_progress_rises_to_one(tmp_path: Path, many: list[Event], file_format: F
     assert reported[-1] == 1.0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 def test_cancelled_export_leaves_the_old_file(tmp_path: Path, many: list[Event], file_format: Format) -> None:
     path = tmp_path / "out"
@@ -185,6 +187,7 @@ def small_disk() -> Iterator[None]:
     resource.setrlimit(resource.RLIMIT_FSIZE, before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 def test_full_disk_is_an_error_and_leaves_the_old_file(
     tmp_path: Path, many: list[Event], file_format: Format, small_disk: None

@@ -76,6 +76,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
 
 
+@pytest.mark.slow
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
     assert "leader, term 2, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
@@ -139,6 +140,7 @@ def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
     assert '"state":"Leader"' in after
 
 
+@pytest.mark.slow
 def test_report_lists_the_rows_of_the_timeline(stopped: Path) -> None:
     events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
     with JournalReader(stopped) as reader:
@@ -158,6 +160,7 @@ def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     assert colours == {name: colour.light for name, colour in member_colours(["n1", "n2", "n3"]).items()}
 
 
+@pytest.mark.slow
 def test_no_lowest_value_is_claimed_if_data_is_missing(tmp_path: Path) -> None:
     page = report(record(tmp_path / "killed.helios", read_run(RECORDINGS / f"single-killed{SUFFIX}").product))
     assert "s without data" in page.text
@@ -183,6 +186,7 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
     assert page.one("div", class_="first").text.count("eu-west-1") == 1
 
 
+@pytest.mark.slow
 def test_time_zone(stopped: Path) -> None:
     page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
     assert section(page, "What happened").all("time")[1].text == "13:30:01"
@@ -293,6 +297,7 @@ def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
         report(stopped, event_filter=EventFilter(pattern="("))
 
 
+@pytest.mark.slow
 def test_notes_are_listed(tmp_path: Path) -> None:
     driver = three_live()
     play_seconds(driver, 30)
@@ -325,6 +330,7 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
     assert re.search(r"And \d+ more\.", section(page, "What happened").text)
 
 
+@pytest.mark.slow
 def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report_reading.MAX_INCIDENT_EVENTS", 1)
     assert "Later incidents are left out." in report(stopped).text
@@ -389,6 +395,7 @@ def test_snapshots_give_way_first_if_there_are_too_many_events(
     assert text.partition(",")[0] == f"{snapshots + errors} events. {note}".strip()
 
 
+@pytest.mark.slow
 def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path: Path) -> None:
     cluster = PolledCluster(calm_s=4)
     cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)

@@ -47,6 +47,7 @@ def beat(driver: FoldDriver, seconds: int, *, writes: bool) -> FoldDriver:
     return driver
 
 
+@pytest.mark.slow
 def test_calm_etcd_has_the_worst_value_of_each_measurement_beside_its_limit(tmp_path: Path) -> None:
     page = report(record(tmp_path / "calm.helios", read_run(RECORDINGS / f"calm{SUFFIX}").product))
     found = findings(page)
@@ -68,6 +69,7 @@ def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> No
     assert "Disks, database and load were not measured." in section(page, "What could not be checked").text
 
 
+@pytest.mark.slow
 def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
     driver = beat(three_live(), 20, writes=True)
     for _second in range(40):
@@ -87,6 +89,7 @@ def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> Non
     assert "There is no log of cp2 and cp3." in section(page, "About the logs").text
 
 
+@pytest.mark.slow
 def test_traffic_to_clients_is_not_measured_if_the_recording_lacks_the_metric(tmp_path: Path) -> None:
     def without_fields(observation: Observation) -> Observation:
         if '"values":' not in observation.text:

@@ -227,6 +227,7 @@ def test_totals_are_drawn_as_the_mean_in_the_colour_of_each_sender() -> None:
     assert drawn.extreme.split() == ["100", "ms"]
 
 
+@pytest.mark.slow
 def test_usually_is_that_of_the_row_and_nothing_is_claimed_after_a_lost_connection(tmp_path: Path) -> None:
     guide = server_with_totals()
     guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)

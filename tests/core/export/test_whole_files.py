@@ -76,6 +76,7 @@ def assert_is_expected(path: Path) -> None:
     assert path.read_text("utf-8") == (EXPECTED / path.name).read_text("utf-8"), f"the new file is {path}"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 def test_export(night: Path, file_format: Format) -> None:
     path = night.with_name(f"{file_format.name.lower()}{file_format.suffix}")
@@ -97,6 +98,7 @@ def test_filtered_export_says_what_it_has(night: Path) -> None:
     assert_is_expected(path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "seconds"),
     [

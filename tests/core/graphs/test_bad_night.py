@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.graphs.lanes import crowded_elections, leader_lane
 from helios_desktop.core.graphs.query import read_periods
 from helios_desktop.core.graphs.samples import merged_spans
@@ -11,6 +13,7 @@ from helios_protocol.timestamps import NS
 from tests.support.helios_days import record_days
 
 
+@pytest.mark.slow
 async def test_repeats_add_few_versions_of_their_incident_and_all_are_counted(tmp_path: Path) -> None:
     await record_days(tmp_path / "night", 1_800_000_000, 1_010, lambda _second: "elections")
     with JournalReader(tmp_path / "night") as reader:

@@ -94,6 +94,7 @@ async def shown(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
     return graph_of((recorded or [memory]) if is_replay else combined(recorded, memory), scale, now_ns)
 
 
+@pytest.mark.slow
 @examples(15)
 @given(
     runs=st.lists(st.lists(st.integers(0, 900), min_size=1, max_size=60), min_size=1, max_size=3),

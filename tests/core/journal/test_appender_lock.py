@@ -29,6 +29,7 @@ async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) ->
     assert len(read(path)) == 15
 
 
+@pytest.mark.slow
 @posix_processes
 async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"

@@ -84,6 +84,7 @@ def test_flooding_cluster_neither_erases_nor_stops_the_recordings_of_others(
     assert free_beside(tmp_path) >= GIB
 
 
+@pytest.mark.slow
 def test_large_journals_end_with_equal_shares(create: Callable[[int], SharingJournal], tmp_path: Path) -> None:
     journals = [create(2), create(2), create(2)]
     journals[0].grow(17)

@@ -56,6 +56,7 @@ def test_each_documented_column_exists() -> None:
     assert {name for cell in named for name in re.findall(r"`(\w+)`", cell)} == known
 
 
+@pytest.mark.slow
 def test_documented_application_id_and_version_are_correct(recording: Path) -> None:
     assert f"`0x{APPLICATION_ID:X}`" in DOCUMENT
     assert f"the version of these tables, {VERSION}\n" in DOCUMENT

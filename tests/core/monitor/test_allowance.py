@@ -171,6 +171,7 @@ async def test_all_sessions_of_a_cluster_share_the_tries_of_addresses(watched: W
     assert allowed == [True] * TRIES_PER_MINUTE + [False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", ["crash-loop", "learner-by-snapshot"])  # the most events, and the most text
 def test_real_incident_stays_far_below_the_limit(fault: str) -> None:
     observations = read_run(RECORDINGS / f"{fault}{SUFFIX}").product

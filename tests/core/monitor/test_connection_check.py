@@ -89,6 +89,7 @@ async def gateway() -> AsyncIterator[RealGateway]:
         yield running
 
 
+@pytest.mark.slow
 async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> None:
     results = await checked(gateway.url)
     assert outcomes(results) == ".s......"
@@ -101,6 +102,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> Non
     assert gateway.calls[:2] == ["POST /api/v1/auth/login 200", "GET /ws/cluster 101"]
 
 
+@pytest.mark.slow
 async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
     async with guide_server.guide_server() as server:
         results = await checked(server.url)
@@ -110,6 +112,7 @@ async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
     assert results[CheckStep.DIALECT].text.startswith("Documented API")
 
 
+@pytest.mark.slow
 async def test_own_gateway_is_recognised() -> None:
     async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
@@ -117,6 +120,7 @@ async def test_own_gateway_is_recognised() -> None:
     assert "and numbered" in results[CheckStep.DIALECT].text
 
 
+@pytest.mark.slow
 async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SimulatedCluster, "admin", None)  # as in front of a real cluster
     async with embedded_gateway(seed=7) as own:
@@ -144,6 +148,7 @@ async def test_user_without_admin_role_fails_the_websocket_step(gateway: RealGat
     assert results[CheckStep.SOCKET].cause is Cause.NOT_ADMIN
 
 
+@pytest.mark.slow
 async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
     results = await checked(gateway.url, login_path="/api/auth/login")
     assert results[CheckStep.LOGIN].text.endswith(" /api/v1/auth/login.")
@@ -214,6 +219,7 @@ async def test_proxy_that_blocks_websockets_is_reported(
     assert "proxy" in results[CheckStep.SOCKET].advice
 
 
+@pytest.mark.slow
 async def test_given_token_is_used_without_login(gateway: RealGateway) -> None:
     token = gateway.accounts.make_token("admin")
     results = await checked(gateway.url, Credentials(token=token))
@@ -274,6 +280,7 @@ async def test_websocket_closed_before_the_first_status_is_reported() -> None:
     assert (results[CheckStep.STATUS].outcome, results[CheckStep.STATUS].cause) == (Outcome.FAILED, Cause.SERVER_CLOSED)
 
 
+@pytest.mark.slow
 async def test_closing_the_check_closes_its_websocket_safely() -> None:
     """The stub crashes if a socket is closed before its first message, which fails this test."""
     async with RealGateway(first_status_s=20.0) as gateway:
@@ -333,6 +340,7 @@ async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[RealGateway, Tls]
         yield gateway, trusting(authority)
 
 
+@pytest.mark.slow
 async def test_tls_step_describes_the_certificate() -> None:
     async with encrypted() as (gateway, tls):
         results = await checked(gateway.url, tls=tls)
@@ -342,6 +350,7 @@ async def test_tls_step_describes_the_certificate() -> None:
     assert "valid for 365\xa0d" in text
 
 
+@pytest.mark.slow
 async def test_certificate_that_expires_soon_is_a_warning() -> None:
     async with encrypted(days=3) as (gateway, tls):
         results = await checked(gateway.url, tls=tls)

@@ -62,6 +62,7 @@ async def record(path: Path, addresses: str = "localhost:1", end_s: int = NOW_S,
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("addresses", "saved_id", "expected"),
     [
@@ -145,6 +146,7 @@ def test_run_that_never_connects_passes_on_what_was_seen() -> None:
     assert last_seen_in(fold(ClusterState(), first_tick(NS, seen))[0]) == seen
 
 
+@pytest.mark.slow
 async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_path: Path) -> None:
     old_s, aside = NOW_S - 10 * DAY_S, "old-damaged-20261229T101010"
     for name in ("old", "noted", "open", "mixed", aside):
@@ -163,6 +165,7 @@ async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_
     lock.release()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["prod", "http://127.0.0.1:1"])
 async def test_commands_read_the_history_of_a_cluster_that_is_down(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
@@ -188,6 +191,7 @@ def test_partitioned_old_leader_that_answers_first_is_no_other_cluster() -> None
     assert "cluster_reset" not in [row.type for row in rows_of(followed(observations))]
 
 
+@pytest.mark.slow
 async def test_neither_sleep_nor_a_date_that_servers_deny_confirms_the_date(tmp_path: Path) -> None:
     old = await record(tmp_path / "old.journal", end_s=NOW_S - 365 * DAY_S)
     started_ns = (NOW_S - 2 * 3_600) * NS
@@ -207,6 +211,7 @@ async def test_neither_sleep_nor_a_date_that_servers_deny_confirms_the_date(tmp_
         assert old.exists() is bool(differs)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("was_replaced", [False, True])
 @pytest.mark.parametrize("table", ["chunk", "meta"])
 async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
@@ -231,6 +236,7 @@ async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
             await run(["info", "prod"], {})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", ["chunk", "event", "event_type", "checkpoint", "event_text_data", "run"])
 async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str, tmp_path: Path) -> None:
     await record_days(path := tmp_path / "a.journal", NOW_S - DAY_S, 600, lambda _second: "errors")
@@ -242,6 +248,7 @@ async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str,
     assert [is_set_aside(history.path) for history in list_histories(tmp_path)].count(True) == 1
 
 
+@pytest.mark.slow
 async def test_journal_that_could_never_be_exported_is_not_continued(tmp_path: Path) -> None:
     path = await record(tmp_path / "a.journal", end_s=NOW_S - DAY_S)
     with closing(sqlite3.connect(path)) as connection, connection:
@@ -250,6 +257,7 @@ async def test_journal_that_could_never_be_exported_is_not_continued(tmp_path: P
         assert [row.type for row in rows_of(read_timeline(reader))] == ["start", "error"]
 
 
+@pytest.mark.slow
 async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_path: Path) -> None:
     monitors: list[Monitor] = []
     async with guide_server() as server, asyncio.TaskGroup() as tasks:
@@ -276,6 +284,7 @@ def journals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return journal_folder()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "intact", "damaged", "later_s", "is_read"),
     [
@@ -307,6 +316,7 @@ async def test_unidentified_journal_is_an_error_only_if_it_can_be_the_latest_his
             history_of(name)
 
 
+@pytest.mark.slow
 async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_of_another_cluster(
     journals: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -323,6 +333,7 @@ async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_
     assert skipped.endswith(str(older))
 
 
+@pytest.mark.slow
 async def test_new_history_takes_the_name_of_neither_a_damaged_one_nor_an_unknown_one(tmp_path: Path) -> None:
     zero_page(default := await record(tmp_path / "a.journal", "other:1"), "chunk")
     open_journal(tmp_path / "a_2.journal").close()

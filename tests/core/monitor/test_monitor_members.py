@@ -3,6 +3,8 @@
 import asyncio
 from contextlib import suppress
 
+import pytest
+
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -15,6 +17,7 @@ def _sessions() -> list[str]:
     return sorted(name for task in asyncio.all_tasks() if (name := task.get_name()).startswith("session"))
 
 
+@pytest.mark.slow
 async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() -> None:
     async with embedded_gateway(seed=4, speed=20) as gateway, monitoring(demo_config(gateway)) as monitor:
         demo = demo_client(gateway)

@@ -22,6 +22,8 @@ from helios_protocol.timestamps import NS
 from tests.tools.benchmarks.day import of_etcd
 from tests.tools.truth.gateway import START_NS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("checkpoint_every", [20, 200])
 async def test_old_samples_are_dropped_from_memory_once_they_are_recorded(

@@ -110,6 +110,7 @@ def config_of(server: GuideServer) -> ClusterConfig:
     return ClusterConfig("guide", parse_addresses(server.url), Credentials(USERNAME, PASSWORD))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("status", [200, 400, 401, 403, 404, 502])
 async def test_error_page_from_the_start_is_waited_out_and_is_one_row_and_a_gap(status: int) -> None:
     proxy, context = Proxy(status), Context(is_recorded=True)
@@ -169,6 +170,7 @@ async def test_cookie_of_a_load_balancer_is_returned_and_kept_secret() -> None:
         await until(lambda: any("unknown session …" in text for text in texts))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_reported_back", [False, True])
 async def test_backoff_ends_when_the_leader_reports_the_node_back_or_else_after_a_status_period(
     monkeypatch: pytest.MonkeyPatch, *, is_reported_back: bool

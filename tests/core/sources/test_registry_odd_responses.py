@@ -171,6 +171,7 @@ async def test_each_odd_value_in_each_place_of_a_member_list_or_status_is_harmle
             container[key] = before
 
 
+@pytest.mark.slow
 async def test_each_odd_number_in_a_recorded_scrape_or_status_is_harmless() -> None:
     usual, _members = await observe([USUAL])
     names = (*_GAUGES, *map(_BUCKET.format, _LIMITS[:3]), metrics_of.SYNCS, metrics_of.PENDING, metrics_of.USED)

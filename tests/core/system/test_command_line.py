@@ -52,6 +52,7 @@ def test_output_to_a_full_disk_is_an_error(
     assert capsys.readouterr().err == f"{name}: {error}\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["--help", "--print-config"])
 def test_closed_pipe_is_no_error(line: str) -> None:
     reading, writing = os.pipe()

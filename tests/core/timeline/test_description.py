@@ -18,7 +18,6 @@ from helios_desktop.core.timeline.description import IncidentDescription, descri
 from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.wording import check_wording
 from tests.support.incidents import incident_of
-from tests.tiers import slow_except
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.lab.truth import Truth, gaps
@@ -37,7 +36,8 @@ def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
     return run.truth, msgspec.json.decode(msgspec.json.encode([*found.values()]), type=list[Incident]), state
 
 
-@pytest.mark.parametrize("name", slow_except(FAULTS, "power-off-leader", "quota-exceeded"))
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FAULTS)
 def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
     descriptions = [describe_incident(incident, state, UTC) for incident in incidents]
@@ -137,6 +137,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
     assert disk.impact.what.startswith("Slow for at least 3")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "title", "impact"),
     [
@@ -196,10 +197,12 @@ def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() 
     assert "firewall" not in description.text
 
 
+@pytest.mark.slow
 def test_new_learner_is_called_a_learner() -> None:
     assert "n4 added as a learner" in lab_description("learner-by-snapshot").why
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
 def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
     repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
@@ -216,12 +219,14 @@ def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
     assert "restarted 7 times" in description.evidence[0].what
 
 
+@pytest.mark.slow
 def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
     _truth, (killed,), state = lab_incidents("followers-cut")
     description = describe_incident(killed, replace(state, open_incidents=()), UTC, state.now_ns)
     assert description.impact.what == f"Stopped{state.outages[-1].for_text}."
 
 
+@pytest.mark.slow
 def test_timeline_of_a_replaced_member_has_each_change() -> None:
     removed, added = recorded_descriptions("replace-member")[0].marks
     assert (removed.what, added.what) == ("n2 was removed.", "n2 was added.")
@@ -235,6 +240,7 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
     assert first.reachability is Reachability.UNREACHABLE
 
 
+@pytest.mark.slow
 def test_member_that_is_killed_after_large_reads_has_one_description_with_both() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     description = describe_incident(incident, state, UTC)
@@ -244,6 +250,7 @@ def test_member_that_is_killed_after_large_reads_has_one_description_with_both()
     assert any("Find the client" in step.what for step in description.steps)
 
 
+@pytest.mark.slow
 def test_lasting_incident_has_one_duration_that_only_grows() -> None:
     state, seen = ClusterState(), set()
     for observation in read_run(RECORDINGS / f"paused-leader{SUFFIX}").product:

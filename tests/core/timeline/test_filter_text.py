@@ -38,6 +38,7 @@ FILTERS = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(FILTERS)
 def test_text_of_a_filter_means_the_same_filter(chosen: EventFilter) -> None:
     read = parse_filter(filter_text(chosen))

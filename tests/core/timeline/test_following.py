@@ -7,6 +7,7 @@ from itertools import product
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event, MonitorSuspended
@@ -34,6 +35,7 @@ def errors(*texts: str) -> list[Event]:
     return events_from(*({"type": "error", "data": {"error": text}} for text in texts))
 
 
+@pytest.mark.slow
 def test_pages_and_counts_have_what_the_filter_selects_wherever_the_events_are(tmp_path: Path) -> None:
     driver = three_live()
     for node in ("node1", "node2") * 3:

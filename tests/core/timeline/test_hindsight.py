@@ -22,6 +22,8 @@ from helios_protocol.timestamps import NS
 from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.truth.sequence import SequenceRun, random_setup
 
+pytestmark = pytest.mark.slow
+
 QUICK = ("go-delay-follower", "plain-leader-and-follower-killed", "plain-leader-killed")
 
 
@@ -70,13 +72,11 @@ def test_fault_is_named_before_the_monitor_had_found_it(name: str) -> None:
     assert count_corrections(read_recording(RECORDINGS / f"{name}.json.xz").observations) > 0
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(RECORDINGS.glob("*.json.xz")), ids=lambda path: path.name)
 def test_everything_agrees_on_a_real_recording(path: Path) -> None:
     count_corrections(read_recording(path).observations)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_everything_agrees_on_random_faults(seed: int) -> None:
     count_corrections(SequenceRun(seed, random_setup(seed)).record().observations)

@@ -183,6 +183,7 @@ def test_election_is_one_row(*, is_pushed: bool) -> None:
     assert row_texts(timeline, RowKind.OUTAGES, RowKind.FAULTS) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("away_s", [3, 40])
 def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
     driver = calm(three_live(), 10)

@@ -92,6 +92,7 @@ def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], t
         assert others == [from_memory, from_memory]
 
 
+@pytest.mark.slow
 def test_each_range_of_a_real_recording_has_the_rows_that_overlap_it(tmp_path: Path) -> None:
     with JournalReader(real_recording(tmp_path, "etcd-next-restarted-too-early")) as reader:
         timeline, kinds = read_timeline(reader), ALL_KINDS - {RowKind.PERIODIC}

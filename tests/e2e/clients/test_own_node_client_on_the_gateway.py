@@ -4,6 +4,10 @@ import asyncio
 import json
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 SCRIPT = """
 const url = process.argv[1];
 const login = await fetch(`${url}/api/auth/login`, {

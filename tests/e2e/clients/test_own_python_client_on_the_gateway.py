@@ -8,6 +8,8 @@ from typing import Any
 import pytest
 import websockets
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(name="token")
 def token_fixture(gateway_url: str) -> str:
@@ -44,7 +46,6 @@ async def test_python_client_connects_with_the_token_in_query_or_header(gateway_
         assert first.close_code == 1000  # aiohttp does not echo the code, which RFC 6455, 5.5.1 allows
 
 
-@pytest.mark.slow
 async def test_python_client_reports_a_leader_change(gateway_url: str, token: str) -> None:
     url = gateway_url.replace("http", "ws") + "/ws/cluster"
     headers = {"Authorization": f"Bearer {token}"}

@@ -24,6 +24,7 @@ from tests.support.incidents import steps_for
 from tests.support.polled_cluster import PolledCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [(), ("b",), ("a", "gone")])
 def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> None:

@@ -52,6 +52,7 @@ async def test_local_server_at_the_address_of_a_tunnelled_member_gets_no_passwor
     assert stranger.count(Call.LOGIN) == 0
 
 
+@pytest.mark.slow
 async def test_members_are_watched_if_only_the_first_advertises_a_wrong_url() -> None:
     first = FakeMember()
     async with FakeMember(number=2).serving() as second:
@@ -61,6 +62,7 @@ async def test_members_are_watched_if_only_the_first_advertises_a_wrong_url() ->
     assert watched.found["n2"].port == second.port
 
 
+@pytest.mark.slow
 async def test_member_that_is_down_at_first_is_named_and_later_watched_at_its_new_address() -> None:
     first = FakeMember()
     first.members = {2: ["http://127.0.0.1:2", CLOSED], 3: ["http://127.0.0.1:2"]}

@@ -23,6 +23,7 @@ def test_members_have_their_names_and_one_is_leader() -> None:
     assert state.health.text == "Healthy. n2 is leader. Writes work, and the cluster tolerates 1 failure."
 
 
+@pytest.mark.slow
 def test_killed_leader_is_replaced_and_its_restart_is_seen() -> None:
     assert [body.new_leader for body in bodies_of("leader_killed") if isinstance(body, LeaderChange)] == ["n2", "n1"]
     health = state_at("leader_killed", 18).health
@@ -33,6 +34,7 @@ def test_killed_leader_is_replaced_and_its_restart_is_seen() -> None:
     assert [observer.node for observer in state.observers.values() if observer.report.restart] == ["n2"]
 
 
+@pytest.mark.slow
 def test_cluster_without_quorum_is_critical() -> None:
     health = state_at("no_quorum", 20).health
     assert (health.level, health.leader) == (Health.CRITICAL, None)
@@ -49,6 +51,7 @@ def test_member_without_a_leader_is_partitioned_while_the_others_have_one() -> N
     assert state_at("follower_partitioned", 30).health.level is Health.HEALTHY
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("at_s", "members", "voters"), [(9, 4, 3), (16, 4, 3), (22, 4, 4), (30, 3, 3)])
 def test_learner_does_not_vote_even_before_it_has_started(at_s: int, members: int, voters: int) -> None:
     state = state_at("learner_and_members", at_s)

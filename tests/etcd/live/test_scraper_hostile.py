@@ -37,6 +37,7 @@ def _no_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.etcd.live.scraper.METRICS_TIMEOUT_S", 60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", [name for name in ON_METRICS if name != "trickled metrics"])
 async def test_attack_is_ended_by_a_limit(attack: str) -> None:
     async with scraper_of(ON_METRICS[attack]) as scraper:

@@ -42,6 +42,7 @@ async def test_only_status_and_member_list_are_called() -> None:
     assert watched.phases[1:3] == [(Phase.LIVE, Cause.NONE), (Phase.BACKOFF, Cause.SERVER_ERROR)]
 
 
+@pytest.mark.slow
 async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
     member = FakeMember()
     member.members = {2: [], 3: []}
@@ -80,6 +81,7 @@ async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
     assert (observer.capabilities.status_period_ns, observer.capabilities.slowdown) == (2 * NS, 2)
 
 
+@pytest.mark.slow
 async def test_data_hash_is_read_only_if_asked_for_and_needs_no_second_login() -> None:
     member = FakeMember()
     member.has_users = True
@@ -127,6 +129,7 @@ async def test_login_without_quorum_is_not_repeated_immediately() -> None:
     assert member.count(Call.LOGIN) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("do_metrics_hang", [False, True])
 async def test_member_whose_calls_time_out_is_connected_only_while_its_metrics_respond(
     do_metrics_hang: bool, monkeypatch: pytest.MonkeyPatch
@@ -176,6 +179,7 @@ async def test_other_grpc_server_is_rejected(reply: Reply) -> None:
         await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
 
 
+@pytest.mark.slow
 async def test_check_of_a_learner_counts_no_members() -> None:
     async with (
         FakeMember({**status_of(2), "isLearner": True}).serving() as member,
@@ -189,6 +193,7 @@ async def test_check_of_a_learner_counts_no_members() -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "odd",
     [{**status_of(2), "errors": ["x" * MAX_RESPONSE_BYTES]}, {**status_of(2), "raftIndex": 2**64 - 1}],
@@ -200,6 +205,7 @@ async def test_odd_response_is_a_connection_problem_and_polling_continues(odd: R
     assert [phase for phase, _cause in watched.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_tunnel", [True, False])
 async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool) -> None:
     member = FakeMember()

@@ -24,6 +24,7 @@ def descriptions(folder: Path, prefix: str = "") -> list[IncidentDescription]:
     return [describe_incident(item, state, UTC) for item in found.values()]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("prefix", "logs"),
     [
@@ -39,6 +40,7 @@ def test_advice_reads_the_log_only_where_its_lines_show_it_to_be(tmp_path: Path,
     assert set(re.findall(r"-u \S+|/var/log/pods", commands)) == logs
 
 
+@pytest.mark.slow
 def test_member_ids_in_a_quoted_line_have_their_names(tmp_path: Path) -> None:
     quotes = " ".join(line.quote for description in descriptions(tmp_path) for line in description.evidence)
     assert re.search(r"\b[0-9a-f]{15,16} \[\w+\]", quotes)

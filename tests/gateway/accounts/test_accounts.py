@@ -76,6 +76,7 @@ def test_username_has_only_visible_characters(name: str, fault: str) -> None:
         check_username(name)
 
 
+@pytest.mark.slow
 @given(st.text(st.characters(categories=["C", "Z"]), min_size=1), st.text(), st.text())
 def test_username_with_invisible_characters_is_invalid(unseen: str, before: str, after: str) -> None:
     with pytest.raises(ValueError, match="a username"):

@@ -21,6 +21,7 @@ from tests.support.gateway import SLOW, Served, serving
 from tests.support.waiting import until
 
 
+@pytest.mark.slow
 async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: pytest.LogCaptureFixture) -> None:
     async with serving(limits=replace(SLOW, header_s=0.1, body_s=0.1, body_bytes=100)) as served:
         port = served.gateway.ports["node1"].number
@@ -36,6 +37,7 @@ async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: p
     assert logged(caplog, "body is too large") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "before",
     [
@@ -95,6 +97,7 @@ async def test_chunked_body_keeps_the_connection_open(served: Served, *, is_chun
     writer.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["/api/auth/login", "/healthz", "/nowhere"])
 @pytest.mark.parametrize("encoding", ["gzip", "deflate", "br", "zstd", "GZIP", "gzip, identity", "unheard-of"])
 async def test_compressed_request_is_answered_with_415(
@@ -217,6 +220,7 @@ async def test_behind_a_proxy_no_client_counts_as_local() -> None:
         assert served.gateway.cluster.is_running("node1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["/api/auth/login", "/ws/cluster", "/healthz", "/metrics", "/nowhere"])
 @pytest.mark.parametrize(
     ("name", "value"),

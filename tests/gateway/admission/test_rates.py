@@ -14,6 +14,7 @@ pauses = st.lists(st.one_of(st.just(0.0), st.floats(0, 30)), min_size=1, max_siz
 starts = st.sampled_from([0.0, 12_345.678, 1_800_000_000.0])
 
 
+@pytest.mark.slow
 @given(rates, pauses, starts)
 def test_rate_limit_holds_in_every_interval(rate: Rate, pauses: list[float], start_s: float) -> None:
     buckets: RateLimiter[str] = RateLimiter(rate, 10)
@@ -39,6 +40,7 @@ def test_burst_passes_immediately_and_the_next_request_after_the_wait(rate: Rate
     assert buckets.acquire("b", start_s) == 0.0
 
 
+@pytest.mark.slow
 @given(rates, pauses, starts)
 def test_requests_within_the_rate_are_never_rejected(rate: Rate, pauses: list[float], start_s: float) -> None:
     buckets: RateLimiter[str] = RateLimiter(rate, 10)

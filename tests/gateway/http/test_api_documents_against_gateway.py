@@ -189,6 +189,7 @@ def test_messages_match_the_asyncapi_document(kind: str, seen: Seen) -> None:
         assert [other for other, validator in validators.items() if validator.is_valid(message)] == [kind]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", SERVER_MESSAGE_TYPES)
 def test_message_with_a_wrong_type_does_not_match_the_document(kind: str, seen: Seen) -> None:
     validator = _message_validator(seen, kind)

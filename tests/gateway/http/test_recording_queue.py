@@ -68,6 +68,7 @@ async def test_simultaneous_requests_are_queued(fetcher: Fetcher) -> None:
     assert await asyncio.gather(*(fetcher.status(SMALL) for _ in range(3))) == [200] * 3
 
 
+@pytest.mark.slow
 async def test_part_that_hangs_blocks_no_other(fetcher: Fetcher, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recording_queue, "TURN_S", 0.05)
     hanging = asyncio.create_task(fetcher.status(HANGS))

@@ -315,6 +315,7 @@ async def test_connection_limit_rejects_clients_until_one_disconnects(caplog: py
         idle[1][1].close()
 
 
+@pytest.mark.slow
 async def test_unfinished_request_is_disconnected() -> None:
     limits = Limits(status_s=3600, latency_s=3600, uptime_s=3600, header_s=0.1, body_s=0.1)
     async with serving(limits=limits, is_logged_in=False) as served:

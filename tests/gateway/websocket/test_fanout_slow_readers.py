@@ -112,6 +112,7 @@ async def test_unsent_data_is_counted_with_tls() -> None:
     await check_that_it_goes_on(trust, tls=tls)
 
 
+@pytest.mark.slow
 async def test_client_that_never_reads_is_closed_without_affecting_others() -> None:
     await check_that_it_is_closed()
 

@@ -96,6 +96,7 @@ async def test_first_message_is_the_status_of_the_requested_node(served: Served)
         assert (await ws.receive_json(timeout=60))["data"]["node_id"] == "node1"
 
 
+@pytest.mark.slow
 async def test_status_latency_and_uptime_are_sent_periodically() -> None:
     async with serving(limits=QUICK) as served, await served.open() as ws:
         for _ in range(3):

@@ -67,6 +67,7 @@ def driver(qapp: QApplication, tmp_path: Path) -> Iterator[AlertsDriver]:
     made.alerting.stop()
 
 
+@pytest.mark.slow
 def test_cluster_in_the_background_raises_an_alert_with_its_event(driver: AlertsDriver, live: FakeCluster) -> None:
     other = FakeCluster(name="Staging")
     other.go_live()
@@ -83,6 +84,7 @@ def test_cluster_in_the_background_raises_an_alert_with_its_event(driver: Alerts
     assert driver.kinds[1:] == [("incident", True)]
 
 
+@pytest.mark.slow
 def test_alert_is_open_until_it_is_resolved_and_seen(driver: AlertsDriver, live: FakeCluster) -> None:
     opened = driver.open(live)
     lose_leader(live)
@@ -189,6 +191,7 @@ async def desktop(driver: AlertsDriver) -> AsyncIterator[FakeDesktop]:
     assert made.failures == []
 
 
+@pytest.mark.slow
 async def test_resolved_notification_replaces_that_of_the_lost_leader(
     driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
@@ -219,6 +222,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
     )
 
 
+@pytest.mark.slow
 async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown(
     driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:

@@ -104,6 +104,7 @@ async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: Guid
         await until(lambda: "Failed to retrieve" in timeline(window))
 
 
+@pytest.mark.slow
 async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, server: GuideServer) -> None:
     banner = host.window.panels.banner
     async with guide_server() as second:
@@ -123,6 +124,7 @@ async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest
     assert not [record.message for record in warnings if record.module != "pacer"]  # a busy machine has slow frames
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("token", "sentence"),
     [(jwt.encode({"exp": time.time() - 60}, "k" * 32), "The token has expired"), ("opaque", "The token was refused")],
@@ -135,6 +137,7 @@ async def test_refused_token_does_not_blame_the_password(
     await until(says(host, sentence))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("credentials", [Credentials(), LOGIN])
 async def test_server_without_authentication_works(
     host: WindowHost, server: GuideServer, credentials: Credentials
@@ -165,6 +168,7 @@ async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
     assert not monitor.state.not_understood_text
 
 
+@pytest.mark.slow
 async def test_what_is_not_understood_is_counted_in_the_top_bar(
     host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:
@@ -175,6 +179,7 @@ async def test_what_is_not_understood_is_counted_in_the_top_bar(
     await until(lambda: "2 messages not understood" in plain(host.window.panels.header.live.toolTip()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("saved_id", "keeps_password"), [("prod", True), ("", False)])
 async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
     host: WindowHost, server: GuideServer, saved_id: str, keeps_password: bool
@@ -201,6 +206,7 @@ async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
     assert "Failed to retrieve" not in timeline(window)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_paused", [False, True], ids=["header", "banner"])
 async def test_reconnect_now_opens_the_socket_without_waiting_for_the_backoff(
     host: WindowHost, server: GuideServer, monkeypatch: pytest.MonkeyPatch, is_paused: bool

@@ -121,6 +121,7 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
     assert errors == ["restoring a cluster of the last session failed"]
 
 
+@pytest.mark.slow
 async def test_the_session_is_not_restored_after_two_crashes(home: Home) -> None:
     home.file.write(LastSession((LastCluster(),), attempts=MAX_ATTEMPTS - 1))
     async with home.run() as (program, _session):

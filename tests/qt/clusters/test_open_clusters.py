@@ -1,5 +1,6 @@
 """The menu that switches between open clusters."""
 
+import pytest
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.health import Health
@@ -11,6 +12,7 @@ from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a f
 from tests.support.fakes import FakeCluster
 
 
+@pytest.mark.slow
 async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(window: MainWindow) -> None:
     user.click(window.panels.header.cluster)
     menu = QApplication.activePopupWidget()

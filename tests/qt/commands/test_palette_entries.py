@@ -75,6 +75,7 @@ def test_keywords_are_found_by_the_beginnings_of_their_words() -> None:
     assert choices.find("theme")[0].letters == frozenset()
 
 
+@pytest.mark.slow
 @given(titles, st.data())
 def test_a_whole_title_finds_itself_first(known: list[str], data: st.DataObject) -> None:
     typed = data.draw(st.sampled_from(known))

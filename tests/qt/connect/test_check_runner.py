@@ -152,6 +152,7 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(driver: Dia
     assert (driver.form.choice, driver.form.address.text()) == (SSH, "10.0.0.1")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "act",
     [

@@ -123,6 +123,7 @@ async def test_beside_a_token_a_name_logs_in_only_with_its_password(asked: Asked
     assert not asked.dialog.answer.config.credentials.has_login
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("token", ["two parts", "t\u00f6ken", "a\tb"])
 async def test_a_token_that_no_header_can_carry_is_refused(asked: Asked, token: str) -> None:
     asked.fill("localhost:8080")
@@ -277,6 +278,7 @@ async def test_tab_leaves_the_addresses(asked: Asked) -> None:
     assert asked.dialog.focusWidget() is asked.dialog.form.username
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("new_line", "connect"), [("Return", "Return, Return"), ("Shift+Return", "Ctrl+Return")])
 async def test_enter_begins_a_line_and_connects_on_an_empty_one(asked: Asked, new_line: str, connect: str) -> None:
     field = asked.dialog.form.address
@@ -329,6 +331,7 @@ def test_advanced_options_are_collapsed(asked: Asked) -> None:
     assert not asked.dialog.form.ca_file.isVisible()
 
 
+@pytest.mark.slow
 async def test_a_tls_server_name_is_saved_and_used(asked: Asked) -> None:
     asked.dialog.form.server_name.setText("a/b?c")
     asked.fill("https://127.0.0.1:9443", name="prod")
@@ -417,6 +420,7 @@ def test_what_was_entered_stays_in_view_if_the_new_choice_uses_it(asked: Asked) 
     assert "password" in asked.rows
 
 
+@pytest.mark.slow
 async def test_fields_of_another_choice_do_not_count(asked: Asked) -> None:
     form = asked.dialog.form
     form.token.setText("abc")
@@ -459,6 +463,7 @@ async def test_no_warning_about_a_password_that_was_not_entered(asked: Asked, ad
     assert asked.rows.index("plain_text") == asked.rows.index("password") + 1
 
 
+@pytest.mark.slow
 async def test_a_chosen_file_is_described_at_once_and_saved_with_its_absolute_path(
     asked: Asked, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -26,6 +26,7 @@ def test_command_that_saves_a_log_overwrites_no_file(tmp_path: Path, command: st
     assert [path.read_text("utf-8") for path in tmp_path.glob("cp1.*")] == ["first\n"]
 
 
+@pytest.mark.slow
 async def test_files_are_opened_and_stay_listed_after_a_failure(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:

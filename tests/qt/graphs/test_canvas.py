@@ -31,6 +31,7 @@ def settle(panel: GraphsPanel) -> None:
     drawn(drawn(panel))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("length_s", "period_s"), [(30, 0.9), (86_400, 4.9)])
 def test_longer_range_is_drawn_more_rarely(
     panel: GraphsPanel, live: FakeCluster, length_s: int, period_s: float
@@ -93,6 +94,7 @@ def test_legend_names_the_time_of_its_values(panel: GraphsPanel, live: FakeClust
     assert legend(panel)[0][1] == "at 22:13:23"
 
 
+@pytest.mark.slow
 async def test_range_of_a_file_follows_the_selected_time(panel: GraphsPanel, recorded: FakeCluster) -> None:
     navigator = panel.view.navigator
     show(panel.view, await open_replay(await written(recorded), recorded.monitor.config))
@@ -200,6 +202,7 @@ def test_each_lane_has_its_name_and_the_leader_its_star_only_in_the_present(
     assert not any(DARK.accent in pixels for pixels in gutter())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("height", "nodes", "lanes"), [(800, 3, 0), (1_080, 7, 7), (1_080, 9, 0)])
 def test_nodes_have_lanes_if_there_is_room_or_on_request_in_any_time_range(
     panel: GraphsPanel, live: FakeCluster, height: int, nodes: int, lanes: int
@@ -214,6 +217,7 @@ def test_nodes_have_lanes_if_there_is_room_or_on_request_in_any_time_range(
     assert [lane.node for lane in drawn(panel).node_lanes] == names[lanes:]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("average_px", "expected"),
     [(84, [180, 36, 36]), (92, [180, 48, 48]), (110, [210, 60, 60]), (200, [400, 100, 100])],

@@ -66,6 +66,7 @@ def in_view(window: MainWindow) -> list[str]:
     return [graph.definition.title for graph in window.panels.charts.graphs]
 
 
+@pytest.mark.slow
 async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: MainWindow, live: FakeCluster) -> None:
     assert text(window, "requests") == "requests, 540, +27 /s, add graph"
     assert text(window, "sessions") == "sessions, 2, on node3, add graph"
@@ -79,6 +80,7 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     assert text(window, "requests") == "requests, 540, 2 min old, add graph"
 
 
+@pytest.mark.slow
 async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(
     window: MainWindow, live: FakeCluster
 ) -> None:
@@ -92,6 +94,7 @@ async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(
     assert text(window, "Lag").startswith("Lag, 3,")
 
 
+@pytest.mark.slow
 async def test_lag_is_old_without_a_leader(window: MainWindow, live: FakeCluster) -> None:
     live.now_s += 1
     for node in NODES:
@@ -100,6 +103,7 @@ async def test_lag_is_old_without_a_leader(window: MainWindow, live: FakeCluster
     assert text(window, "Lag").endswith(" old, add graph")
 
 
+@pytest.mark.slow
 async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window: MainWindow) -> None:
     usual = in_view(window)
     for title in ("requests", "sessions", "Lag"):
@@ -112,6 +116,7 @@ async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window
     assert in_view(window) == usual
 
 
+@pytest.mark.slow
 async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: MainWindow, live: FakeCluster) -> None:
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.CUSTOM_METRICS})
     window.panels.charts.redraw()
@@ -123,6 +128,7 @@ async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: Main
     assert "requests" not in in_view(window)
 
 
+@pytest.mark.slow
 async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> None:
     panels, button = window.panels, window.panels.timeline.header.more_graphs
     assert (panels.graph_list.isVisible(), button.isVisible()) == (True, False)
@@ -140,6 +146,7 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
     assert panels.graph_list.isVisible()
 
 
+@pytest.mark.slow
 async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(window: MainWindow) -> None:
     window.resize(1_366, 740)
     QApplication.processEvents()
@@ -148,6 +155,7 @@ async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(w
     assert in_view(window) == [*usual, "requests"]
 
 
+@pytest.mark.slow
 async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: FakeCluster) -> None:
     timeline, charts, early_s = window.panels.timeline, window.panels.charts, live.now_s + 5
     for number in range(30):
@@ -162,6 +170,7 @@ async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWin
     await until(lambda: bar.value() == 0)
 
 
+@pytest.mark.slow
 async def test_rows_stay_in_order_while_headings_change_at_any_height(window: MainWindow, live: FakeCluster) -> None:
     listed, charts = window.panels.graph_list, window.panels.charts
     listed.setCurrentIndex(row(window, "sessions"))
@@ -283,6 +292,7 @@ def test_only_graphs_with_data_are_offered(listed: GraphList, panel: GraphsPanel
         assert [graph.title for graph in listed.rows] == ["More graphs", *titles]
 
 
+@pytest.mark.slow
 async def test_filter_finds_a_metric_without_a_history_and_a_click_draws_it(
     window: MainWindow, recorded: FakeCluster
 ) -> None:

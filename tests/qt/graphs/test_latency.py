@@ -40,6 +40,7 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
     assert max(value for _at_s, _name, value in samples(panel)) == 40
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scale", [1.0, 1.6, 2.0])
 def test_menus_stay_above_the_plot_with_a_large_font(
     panel: GraphsPanel, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, scale: float
@@ -73,6 +74,7 @@ def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: FakeCl
     assert graph(panel).current == {"max": 10}
 
 
+@pytest.mark.slow
 def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     peers = {"node2": {"peer_id": "node2", "aggregated": stats | {"p99_value_ms": 7}}}

@@ -19,6 +19,7 @@ def spike(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("spike")
 def test_table_has_the_last_the_usual_and_the_highest_value(panel: GraphsPanel) -> None:
     assert legend(panel) == [
@@ -33,6 +34,7 @@ def test_table_has_the_last_the_usual_and_the_highest_value(panel: GraphsPanel) 
     assert legend(panel)[2] == ["node2", "4 ms", "4 ms", "4 ms"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("spike")
 def test_click_or_enter_on_a_name_isolates_its_line(panel: GraphsPanel) -> None:
     table = drawn(panel).labels.tables[0]
@@ -87,6 +89,7 @@ def test_usual_value_leaves_out_a_fault_that_fills_most_of_the_range(panel: Grap
     assert legend(panel)[2] == ["node2", "400 ms", "4 ms", "400 ms"]
 
 
+@pytest.mark.slow
 def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
     panel: GraphsPanel, live: FakeCluster
 ) -> None:
@@ -103,6 +106,7 @@ def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
     assert tip(panel, place(panel, START_S + 18)) == "Turned off"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "width", "is_whole"),
     [("node10", 700, True), ("frankfurtmain", 1_200, True), ("frankfurtmain", 800, False), ("x" * 60, 1_200, False)],

@@ -38,6 +38,7 @@ def context_menu(panel: GraphsPanel, number: int) -> QMenu:
     return menu
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("actions")
 def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -> None:
     enlarge, both = "Enlarge (Esc to go back)", ["Commits", "Latency p99"]

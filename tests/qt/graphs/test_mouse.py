@@ -130,6 +130,7 @@ def test_arrows_step_from_sample_to_sample_within_the_range(panel: GraphsPanel) 
         assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(second, abs=0.001)
 
 
+@pytest.mark.slow
 def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, live: FakeCluster) -> None:
     live.wait(40)
     run(live, 20)
@@ -149,6 +150,7 @@ def test_tool_tip_names_a_fault_for_as_long_as_it_lasts(panel: GraphsPanel) -> N
     assert tip(panel, place(panel, START_S - 15)) == "No data"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("clicked_s", "selected_s"), [(19.045, 19), (20.3, 20.3)])
 def test_click_snaps_to_a_sample_only_within_a_few_pixels(
     panel: GraphsPanel, clicked_s: float, selected_s: float

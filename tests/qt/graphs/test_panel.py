@@ -70,6 +70,7 @@ def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: 
     assert reading(panel) == ("4 ms", "14 s ago")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("peak_ms", "is_log"), [(60.0, False), (770.0, True)])
 def test_axis_includes_an_old_peak(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, peak_ms: float, is_log: bool
@@ -81,6 +82,7 @@ def test_axis_includes_an_old_peak(
     assert graph(panel).axis.is_log is is_log
 
 
+@pytest.mark.slow
 async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     fake = await no_quorum(tmp_path)
     show(view, fake.monitor)
@@ -121,6 +123,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert "Latency was turned off from 22:13:40 to 22:15:10." in labels(panel)
 
 
+@pytest.mark.slow
 def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = RealCluster()
     cluster.open()
@@ -167,6 +170,7 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 async def test_lanes_and_graphs_show_earlier_sessions(
     panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
 ) -> None:
@@ -179,6 +183,7 @@ async def test_lanes_and_graphs_show_earlier_sessions(
     panel.close_files()
 
 
+@pytest.mark.slow
 async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
 ) -> None:
@@ -254,6 +259,7 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
     assert save.call_args.args[1]().decode().startswith("\ufeffTime,'-1+ü node2 (ms),")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("label", ["Save as CSV…", "Save as picture…"])
 async def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     panel: GraphsPanel,
@@ -309,6 +315,7 @@ async def test_graph_is_copied_as_data_and_as_picture(
 # --- Drawing ----------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
 async def test_all_states_can_be_drawn(
     panel: GraphsPanel, view: ViewContext, recorded: FakeCluster, theme: object
@@ -340,6 +347,7 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Fa
     assert replayed in loader.request(view_of(live), live.monitor, scale)
 
 
+@pytest.mark.slow
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
     view: ViewContext, recorded: FakeCluster
 ) -> None:
@@ -360,6 +368,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     loader.close()
 
 
+@pytest.mark.slow
 async def test_live_graphs_have_all_samples_of_yesterday(
     panel: GraphsPanel, actions: GraphActions, tmp_path: Path
 ) -> None:
@@ -416,6 +425,7 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     await fake.monitor.close_recording()
 
 
+@pytest.mark.slow
 async def test_etcd_shows_its_disks_in_place_of_the_latency(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
@@ -428,6 +438,7 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     )
 
 
+@pytest.mark.slow
 async def test_zoomed_graphs_have_their_extremes(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     fake = await pictures.slow_disk(tmp_path)
     show(view, fake.monitor)
@@ -468,6 +479,7 @@ def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: Fake
     assert [legend.area.height() for legend in drawn(panel).drawn] == [234]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
 async def test_graph_is_saved(panel: GraphsPanel, live: FakeCluster, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)

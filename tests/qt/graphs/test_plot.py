@@ -90,6 +90,7 @@ def line_at(plot: Plot, x: int) -> list[int]:
     return [y - 8 for y in range(116) for near in range(98, 103) if picture.pixelColor(x + near, y).lightness() > 110]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("span_s", [1, 600, 30 * 86_400])
 @pytest.mark.parametrize(("usual", "peak"), [(1, 8), (1, 900), (1e11, 8e11), (1e-9, 8e-9), (1e199, 8e199)])
 def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int, usual: float, peak: float) -> None:
@@ -138,6 +139,7 @@ def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
     assert not plot.left.grid
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_proved", [False, True])
 def test_outage_is_red_if_it_is_proved_and_never_hatched(is_proved: bool) -> None:
     picture = picture_of(plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved))

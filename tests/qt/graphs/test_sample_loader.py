@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
@@ -33,6 +35,7 @@ class Reader:
         return [round(at_ns / NS - START_S, 1) for at_ns in ends_ns]
 
 
+@pytest.mark.slow
 async def test_missing_range_is_read_with_half_its_length_on_either_side(recorded: FakeCluster) -> None:
     reader = Reader(recorded)
     assert (await reader.loaded(), reader.loading_at_change) == ([], [False])
@@ -80,6 +83,7 @@ async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(
     await without_samples.monitor.close_recording()
 
 
+@pytest.mark.slow
 async def test_recording_shows_what_is_in_memory_until_its_range_is_read(recorded: FakeCluster) -> None:
     reader, replay = Reader(recorded), await open_replay(await written(recorded), recorded.monitor.config)
     show(reader.view, None)  # or its own journal would lead back to the live cluster

@@ -107,6 +107,7 @@ def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, l
     assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
 
 
+@pytest.mark.slow
 def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
@@ -191,6 +192,7 @@ def times_on_axis(panel: GraphsPanel) -> list[str]:
     return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
 
 
+@pytest.mark.slow
 @sets_time_zone
 @pytest.mark.usefixtures("berlin")
 @pytest.mark.parametrize(
@@ -213,6 +215,7 @@ def test_axis_has_round_times(
     assert expected in " ".join(times_on_axis(panel))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("span_s", [60, 300, 600, 3_600])
 def test_narrow_axis_has_several_times(panel: GraphsPanel, live: FakeCluster, span_s: int) -> None:
     panel.resize(560, panel.height())
@@ -294,6 +297,7 @@ def test_axis_follows_a_change_of_the_machines_zone(panel: GraphsPanel, live: Fa
         assert "17:10" in times_on_axis(panel)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("length_s", LENGTHS_S)
 @pytest.mark.parametrize("history_s", [0, 30, 170, 3_300])
 def test_axis_changes_its_scale_at_most_twice_in_ten_minutes(

@@ -59,6 +59,7 @@ def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: FakeCluster) ->
     assert text_of(page).startswith("Select an event")
 
 
+@pytest.mark.slow
 async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> None:
     made = SimulatedFake()
     await made.run(20)
@@ -101,6 +102,7 @@ async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, r
     assert "Related events" in text_of(page)
 
 
+@pytest.mark.slow
 async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDetails, recorded: FakeCluster) -> None:
     select_event(page._view, numbers_of(recorded, "leader_change")[-1])
     await until(lambda: "Loading…" not in text_of(page))
@@ -110,6 +112,7 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDet
     assert "Inferred from" in text_of(page)
 
 
+@pytest.mark.slow
 async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) -> None:
     (lost,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.recording_path is not None
@@ -153,6 +156,7 @@ def test_json_is_indented_with_its_digits_and_long_text_is_cut() -> None:
     assert "cut" in cut
 
 
+@pytest.mark.slow
 async def test_incident_has_advice_only_while_it_is_open(page: EventDetails, recorded: FakeCluster) -> None:
     log = recorded.monitor.log
     select_event(
@@ -165,6 +169,7 @@ async def test_incident_has_advice_only_while_it_is_open(page: EventDetails, rec
     assert "What to do" not in text_of(page)
 
 
+@pytest.mark.slow
 async def test_related_events_of_a_new_event_keep_arriving(
     page: EventDetails, recorded: FakeCluster, tasks: Tasks
 ) -> None:

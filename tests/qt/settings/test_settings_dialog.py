@@ -97,6 +97,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
     assert row.back.isHidden()
 
 
+@pytest.mark.slow
 async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
     qapp: QApplication, dialog: SettingsDialog, live: LiveSettings
 ) -> None:

@@ -48,6 +48,7 @@ def test_leader_has_no_time_if_its_election_was_not_seen(
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("fault", "state"), [(Stop, "Down"), (Partition, "Partitioned")])
 async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     nodes: NodeCards, view: ViewContext, fault: type[Stop | Partition], state: str
@@ -201,6 +202,7 @@ def test_state_gives_way_to_the_name(qtbot: QtBot, view: ViewContext, room: int,
     assert re.fullmatch(f"node1 {expected}", " ".join(texts_on(card)))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("count", "width", "rows"), [(5, 640, 2), (5, 800, 1), (6, 1_280, 2), (6, 1_366, 2), (6, 1_920, 1)]
 )

@@ -189,6 +189,7 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
     assert meta["exported_at"] > meta["range"]["to"], "it is the present, not the time that the replay shows"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("scope", "count"), [(0, 1), (1, 61)])
 async def test_raw_messages_are_those_of_the_chosen_rows(
     qtbot: QtBot, replay: Replay, tmp_path: Path, scope: int, count: int
@@ -282,6 +283,7 @@ async def test_with_nothing_to_export_the_button_is_off_and_says_why(qtbot: QtBo
     await settled()
 
 
+@pytest.mark.slow
 async def test_too_many_rows_are_not_copied(qtbot: QtBot, monitor: Monitor) -> None:
     monitor.log.extend([event(number) for number in range(4, MAX_COPIED + 4)])
     dialog = dialog_of(qtbot, monitor)
@@ -291,6 +293,7 @@ async def test_too_many_rows_are_not_copied(qtbot: QtBot, monitor: Monitor) -> N
     assert dialog.message.text().startswith("Too many rows for the clipboard")
 
 
+@pytest.mark.slow
 @posix_files
 async def test_recording_that_has_gone_is_reported(qtbot: QtBot, replay: Replay) -> None:
     dialog = dialog_of(qtbot, replay, Query())
@@ -338,6 +341,7 @@ async def test_scopes_say_what_is_written_and_widen_it(qtbot: QtBot, monitor: Mo
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("typed", ["", "node1.eu-west", "node1.log.old", "/", "."])
 async def test_typed_name_is_kept(qtbot: QtBot, monitor: Monitor, typed: str) -> None:
     dialog = dialog_of(qtbot, monitor)

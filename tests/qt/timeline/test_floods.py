@@ -41,6 +41,7 @@ def timeline(journal: Path) -> Iterator[Timeline]:
         yield read_timeline(reader)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", [1, 2, 5, 100])
 @pytest.mark.parametrize(
     "chosen", [EventFilter(), EventFilter(text="failed"), EventFilter(since_ns=(MIDNIGHT_S + 100) * NS)]

@@ -161,6 +161,7 @@ async def test_selected_time_has_its_headline_although_the_timeline_is_hidden(dr
     assert driver.view.past.health.headline.startswith("node1 ")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
 async def test_selected_time_is_not_called_healthy_if_the_rows_cannot_be_read(
     recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
@@ -219,6 +220,7 @@ async def test_new_query_shows_the_pinned_time_or_the_selected_row_or_the_top(dr
     assert await driver.is_centred(30)
 
 
+@pytest.mark.slow
 async def test_typed_range_comes_before_the_selected_one_and_that_before_the_followed_one(driver: PanelDriver) -> None:
     driver.length_s = 2
     await driver.errors(range(6))
@@ -266,6 +268,7 @@ async def test_other_cluster_empties_the_list_at_once_and_the_list_says_why(driv
     assert (notice(), panel.is_loading, panel.open_export()) == ("Not connected.", False, None)
 
 
+@pytest.mark.slow
 async def test_file_follows_the_chosen_length(recorded: FakeCluster, driver: PanelDriver) -> None:
     driver.fake = recorded
     await driver.errors(range(200, 205))
@@ -279,6 +282,7 @@ async def test_file_follows_the_chosen_length(recorded: FakeCluster, driver: Pan
     assert (await driver.listed(), driver.selected) == (down(204, 201), [driver.events[201]])
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
 async def test_unreadable_journal_is_reported_and_leaves_the_rows_in_memory(
     recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
@@ -297,6 +301,7 @@ async def test_unreadable_journal_is_reported_and_leaves_the_rows_in_memory(
     assert not message.isVisible()
 
 
+@pytest.mark.slow
 async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver) -> None:
     fake, panel, navigator = driver.fake, driver.panel, driver.view.navigator
     for term, calm_s in ((4, 5), (6, 80), (8, 80)):
@@ -330,6 +335,7 @@ async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver
     assert panel.page.rows[0].until_ns > before_ns, "a fault that lasts grows, even while the rows are held"
 
 
+@pytest.mark.slow
 async def test_previous_incident_is_not_that_of_the_selected_row(driver: PanelDriver) -> None:
     for calm_s in (5, 80, 10):  # the last two faults are one incident
         driver.fake.phase("node3", Phase.LIVE)

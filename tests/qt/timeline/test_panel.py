@@ -105,6 +105,7 @@ async def test_chip_lists_as_many_rows_as_it_counts(past: WindowDriver) -> None:
     assert (counts[RowKind.ERRORS], counts[RowKind.FAULTS]) == (3, 1)
 
 
+@pytest.mark.slow
 async def test_steps_of_connecting_are_listed_on_request(driver: WindowDriver) -> None:
     assert not [row for row in driver.panel.page.rows if row.type == "connection"]
     user.click(driver.header.chips.more)
@@ -116,6 +117,7 @@ async def test_steps_of_connecting_are_listed_on_request(driver: WindowDriver) -
     assert driver.header.chips.buttons[RowKind.STEPS].isVisible()
 
 
+@pytest.mark.slow
 async def test_repeats_join_their_first_row_and_a_click_lists_them(driver: WindowDriver) -> None:
     await driver.errors(["again", "disk full", "again", "again"])
     await driver.chip(RowKind.ERRORS)
@@ -126,6 +128,7 @@ async def test_repeats_join_their_first_row_and_a_click_lists_them(driver: Windo
     assert len(driver.texts) == 6
 
 
+@pytest.mark.slow
 async def test_long_routine_is_one_row_and_hides_nothing_older(driver: WindowDriver) -> None:
     await driver.errors(["disk full", *["again"] * 3 * STEP])
     await driver.errors(["again"])
@@ -133,12 +136,14 @@ async def test_long_routine_is_one_row_and_hides_nothing_older(driver: WindowDri
     assert "disk full" in driver.texts[1]
 
 
+@pytest.mark.slow
 async def test_mixed_flood_has_its_true_counts_and_hides_nothing_older(driver: WindowDriver) -> None:
     await driver.errors(["disk full", *faults(range(25)) * 20])
     assert ["error 20 times" in text for text in driver.texts[:25]] == [True] * 25
     assert "disk full" in driver.texts[25]
 
 
+@pytest.mark.slow
 async def test_days_have_headings_that_the_arrows_skip(driver: WindowDriver) -> None:
     await driver.errors(["yesterday"])
     driver.fake.now_s += 2 * 3_600
@@ -150,6 +155,7 @@ async def test_days_have_headings_that_the_arrows_skip(driver: WindowDriver) -> 
     assert "Yesterday" in driver.window.panels.inspector.text.plain_text
 
 
+@pytest.mark.slow
 async def test_rows_of_a_recording_of_two_days_have_a_heading(past: WindowDriver) -> None:
     monitor = past.fake.monitor
     past.fake.now_s += 2 * 3_600
@@ -161,6 +167,7 @@ async def test_rows_of_a_recording_of_two_days_have_a_heading(past: WindowDriver
     assert past.texts[0] == "14 Nov"
 
 
+@pytest.mark.slow
 async def test_click_opens_the_message_and_all_chips_fit_beside_it(driver: WindowDriver) -> None:
     await driver.errors(["disk full"])
     driver.click("disk full")
@@ -174,6 +181,7 @@ async def test_click_opens_the_message_and_all_chips_fit_beside_it(driver: Windo
     assert driver.window.panels.side.is_open("inspector")
 
 
+@pytest.mark.slow
 async def test_arrows_step_through_all_rows_also_those_of_incidents(past: WindowDriver) -> None:
     elect(past.fake)
     go_on(past.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))
@@ -191,6 +199,7 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Window
     assert any(row.incident for row in rows)
 
 
+@pytest.mark.slow
 async def test_quick_step_over_an_incident_does_not_limit_the_rows_to_its_range(past: WindowDriver) -> None:
     charts, navigator = past.window.panels.charts, past.window.view.navigator
     navigator.open_incident(past.panel.incidents()[0], past.fake.now_ns - 1)
@@ -200,12 +209,14 @@ async def test_quick_step_over_an_incident_does_not_limit_the_rows_to_its_range(
     assert past.panel.query.filter.until_ns is None
 
 
+@pytest.mark.slow
 async def test_previous_incident_is_opened_and_its_row_selected(past: WindowDriver) -> None:
     user.press(past.window, "Ctrl+Shift+G")
     await until(lambda: past.rows.current is not None and past.rows.current.incident is not None)
     assert past.window.panels.side.is_open("why")
 
 
+@pytest.mark.slow
 async def test_bookmark_is_a_row_at_the_selected_time(past: WindowDriver) -> None:
     past.click("Recording started")
     selected = past.rows.current
@@ -219,6 +230,7 @@ async def test_bookmark_is_a_row_at_the_selected_time(past: WindowDriver) -> Non
     assert [row.at_ns for row in past.panel.page.rows if row.note] == [selected.at_ns]
 
 
+@pytest.mark.slow
 async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver) -> None:
     await driver.errors(faults(range(50)))
     driver.rows.verticalScrollBar().setValue(20)
@@ -231,6 +243,7 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
     assert driver.header.newer.isHidden()
 
 
+@pytest.mark.slow
 async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(driver: WindowDriver) -> None:
     await driver.errors(faults(range(3 * STEP)))
     user.click(driver.header.search_button)
@@ -244,6 +257,7 @@ async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(drive
     assert (len(driver.texts), driver.rows.indexAt(QPoint()).data()) == (2 * STEP, top)
 
 
+@pytest.mark.slow
 async def test_only_a_range_that_the_user_chose_limits_the_rows(driver: WindowDriver) -> None:
     await driver.errors(["old"])
     old_s, chip = driver.fake.now_s, driver.header.chips.buttons[RowKind.ERRORS]
@@ -259,6 +273,7 @@ async def test_only_a_range_that_the_user_chose_limits_the_rows(driver: WindowDr
     assert driver.panel.query.filter.until_ns == pytest.approx((old_s + 5) * NS, abs=NS)
 
 
+@pytest.mark.slow
 async def test_selected_node_filters_the_rows(driver: WindowDriver) -> None:
     await driver.errors(["one"], "node1")
     await driver.errors(["two"], "node2")
@@ -271,6 +286,7 @@ async def test_selected_node_filters_the_rows(driver: WindowDriver) -> None:
     assert (len(driver.texts), driver.window.view.node) == (2, None)
 
 
+@pytest.mark.slow
 async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_waited(driver: WindowDriver) -> None:
     await driver.errors(faults(range(10)))
     viewport, at = driver.rows.viewport(), QPointF(200, 40)
@@ -287,6 +303,7 @@ async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_wai
     assert driver.rows.currentIndex().data() == seen
 
 
+@pytest.mark.slow
 async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: WindowDriver) -> None:
     await driver.errors(["disk full", "again", "again"])
     driver.click("disk full")
@@ -303,6 +320,7 @@ async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: Wi
     assert driver.header.search.text() == "-node:node2"
 
 
+@pytest.mark.slow
 async def test_mistakes_in_the_filter_are_explained(driver: WindowDriver) -> None:
     await driver.errors(["a" * 60 + "!"])
     user.press(driver.window, "Ctrl+F")
@@ -316,6 +334,7 @@ async def test_mistakes_in_the_filter_are_explained(driver: WindowDriver) -> Non
     assert driver.rows.accessibleDescription() == "No rows match."
 
 
+@pytest.mark.slow
 async def test_keys_and_values_of_the_filter_are_completed(driver: WindowDriver) -> None:
     user.press(driver.window, "Ctrl+F")
     popup = driver.header.search.completer().popup()
@@ -327,6 +346,7 @@ async def test_keys_and_values_of_the_filter_are_completed(driver: WindowDriver)
         assert driver.header.search.text() == text
 
 
+@pytest.mark.slow
 async def test_export_key_works_in_the_filter(driver: WindowDriver) -> None:
     user.press(driver.window, "Ctrl+F")
     user.press(driver.window, "Ctrl+E")
@@ -334,6 +354,7 @@ async def test_export_key_works_in_the_filter(driver: WindowDriver) -> None:
     driver.window.findChildren(ExportDialog)[0].close()
 
 
+@pytest.mark.slow
 async def test_time_under_the_pointer_is_marked_in_the_graphs(driver: WindowDriver) -> None:
     await driver.errors(["disk full"])
     user.point(driver.rows.viewport(), QPoint(100, 5))

@@ -107,6 +107,7 @@ async def test_production_label_is_filled_on_a_card(
     assert (picture.pixelColor(3, picture.height() // 2) == DARK.mark) is is_filled
 
 
+@pytest.mark.slow
 async def test_dead_cluster_is_amber_and_one_gateway_is_calm(window: MainWindow, host: FakeHost) -> None:
     dead, single = FakeCluster(), FakeCluster()
     dead.go_live()

@@ -70,6 +70,7 @@ def cluster_of(count: int, commit: int) -> FakeCluster:
     return fake
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("font_scale")
 @pytest.mark.parametrize("count", [3, *(pytest.param(count, marks=pytest.mark.slow) for count in (1, 5, 9))])
 async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: int) -> None:
@@ -100,6 +101,7 @@ async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: in
     user.press(panels.header.subscriptions.popover, "Esc")
 
 
+@pytest.mark.slow
 async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window: MainWindow) -> None:
     window.resize(1_280, 800)
     show(window.view, cluster_of(3, 482).monitor)
@@ -117,6 +119,7 @@ async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window:
     assert ("Commit" in texts(card), "Last snapshot" in texts(card)) == (True, False)
 
 
+@pytest.mark.slow
 async def test_a_change_is_announced_once(
     window: MainWindow, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -141,6 +144,7 @@ async def test_a_change_is_announced_once(
     assert [text.partition(".")[0] for text in said[2:]] == ["The cluster was healthy"], "but not that it was loading"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mood", "headline"),
     [
@@ -172,6 +176,7 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     await until(lambda: "Latency peaked at" in header.headline.sentence)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message_type", "data", "reason"),
     [

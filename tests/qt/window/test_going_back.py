@@ -38,6 +38,7 @@ def click_row(window: MainWindow, text: str) -> None:
     user.click_row(timeline.rows, timeline.model.index(number))
 
 
+@pytest.mark.slow
 async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, recorded: FakeCluster) -> None:
     panels, header = window.panels, window.panels.timeline.header
     user.press(window, "Ctrl+F")
@@ -54,6 +55,7 @@ async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, re
     assert (len(drawn(panels.charts).drawn), panels.side.isVisible(), panels.timeline.rows.current) == (2, False, None)
 
 
+@pytest.mark.slow
 async def test_double_click_ends_the_range_of_the_timeline_beside_an_incident(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
@@ -66,6 +68,7 @@ async def test_double_click_ends_the_range_of_the_timeline_beside_an_incident(
     assert (window.panels.timeline.query, window.view.is_present) == (Query(), True)
 
 
+@pytest.mark.slow
 async def test_click_inside_a_fault_selects_its_row_and_not_the_nearest(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
@@ -80,6 +83,7 @@ async def test_click_inside_a_fault_selects_its_row_and_not_the_nearest(
     assert rows.current is None
 
 
+@pytest.mark.slow
 async def test_incident_that_was_still_loading_does_not_open_after_going_live(window: MainWindow) -> None:
     window.view.navigator.open_worst_incident()
     user.press(window, "Ctrl+L")
@@ -87,12 +91,14 @@ async def test_incident_that_was_still_loading_does_not_open_after_going_live(wi
     assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
 
 
+@pytest.mark.slow
 async def test_cards_stay_at_the_start_of_the_recording(window: MainWindow) -> None:
     window.view.navigator.selected = SelectedTime(START_S * NS, ClusterState())
     window.panels.nodes.refresh()
     assert list(window.panels.nodes.cards) == ["node1", "node2", "node3"]
 
 
+@pytest.mark.slow
 async def test_opened_row_leaves_the_range_of_the_timeline_alone(window: MainWindow, recorded: FakeCluster) -> None:
     row = next(row for row in window.panels.timeline.page.rows if row.fault)
     assert row.incident is not None
@@ -101,6 +107,7 @@ async def test_opened_row_leaves_the_range_of_the_timeline_alone(window: MainWin
     assert window.view.viewpoint.range_s == (recorded.now_s - 3, recorded.now_s)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "function",
     [

@@ -105,6 +105,7 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
     assert (panels.charts.shown.keys, panels.charts.range.selected) == (["lag"], None)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window: MainWindow) -> None:
     incident, at_ns = window.view.incident, window.view.navigator.selected_ns
@@ -114,6 +115,7 @@ async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window
     assert (window.view.incident, window.panels.side.is_open("why")) == (incident, True)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_search_leads_to_the_incident(window: MainWindow) -> None:
     incident = window.view.incident
@@ -127,6 +129,7 @@ async def test_search_leads_to_the_incident(window: MainWindow) -> None:
     await until(lambda: window.view.incident == incident)
 
 
+@pytest.mark.slow
 async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -150,6 +153,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert (view.is_present, view.description) == (True, None)
 
 
+@pytest.mark.slow
 async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: MainWindow, tmp_path: Path) -> None:
     path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
     made, incident = await cut_off(path)
@@ -167,6 +171,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
 
 
+@pytest.mark.slow
 async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     window: MainWindow, tmp_path: Path, live: FakeCluster
 ) -> None:
@@ -187,6 +192,7 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert (window.view.source, window.view.description) == (replay, None)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: FakeCluster) -> None:
     before = window.view.live
@@ -196,6 +202,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     await before.close_recording()
 
 
+@pytest.mark.slow
 async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWindow, past: SimulatedFake) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
@@ -205,6 +212,7 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
     assert (timeline.header.newer.isVisible(), window.view.is_present) == (True, False)
 
 
+@pytest.mark.slow
 async def test_recording_opens_at_its_outage_and_not_at_a_later_fault(window: MainWindow, tmp_path: Path) -> None:
     made = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
     await made.run(15)
@@ -222,6 +230,7 @@ async def test_recording_opens_at_its_outage_and_not_at_a_later_fault(window: Ma
     assert 15 <= window.view.now_ns // NS - START_S <= 40
 
 
+@pytest.mark.slow
 async def test_alert_about_a_fault_that_has_just_ended_leaves_the_page_for_its_worst_moment(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -233,6 +242,7 @@ async def test_alert_about_a_fault_that_has_just_ended_leaves_the_page_for_its_w
     assert (window.view.is_covered, window.view.now_ns) == (False, ended.worst_ns)
 
 
+@pytest.mark.slow
 async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -246,6 +256,7 @@ async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(win
     assert (others.count(), updates.count() > 0) == (0, True)
 
 
+@pytest.mark.slow
 async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWindow, recorded: FakeCluster) -> None:
     _made, incident = await cut_off(None)
     show(window.view, recorded.monitor)
@@ -253,6 +264,7 @@ async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWi
     assert (window.view.incident, window.view.now_ns) == (incident, incident.worst_ns)
 
 
+@pytest.mark.slow
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -266,6 +278,7 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
     assert [item.graph for item in charts.drawn] == charts.graphs
 
 
+@pytest.mark.slow
 async def test_side_panel_offers_the_graphs_of_an_incident_and_a_click_adds_one(window: MainWindow) -> None:
     made, _incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -278,6 +291,7 @@ async def test_side_panel_offers_the_graphs_of_an_incident_and_a_click_adds_one(
     assert "graph:lag" not in links(text)
 
 
+@pytest.mark.slow
 async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWindow) -> None:
     made, _incident = await cut_off(None)
     show(window.view, made.fake.monitor)
@@ -298,6 +312,7 @@ async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWi
     assert tip(charts, place(charts, bar.since_ns / NS - 3, lane_y)) == ""
 
 
+@pytest.mark.slow
 async def test_report_is_about_the_opened_incident_and_not_about_its_zoom(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
@@ -311,6 +326,7 @@ async def test_report_is_about_the_opened_incident_and_not_about_its_zoom(
     dialog.reject()
 
 
+@pytest.mark.slow
 async def test_incident_replaces_the_open_node_and_the_selected_event(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
@@ -323,6 +339,7 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     assert (window.panels.why.isVisible(), card.isChecked(), window.view.viewpoint.row) == (True, False, None)
 
 
+@pytest.mark.slow
 async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, live: FakeCluster) -> None:
     show(window.view, live.monitor)
     title, text = window.panels.side.title, window.panels.why.text
@@ -343,6 +360,7 @@ async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, 
     assert title.text() == "Nothing was recorded"
 
 
+@pytest.mark.slow
 async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
     window: MainWindow, live: FakeCluster
 ) -> None:
@@ -360,6 +378,7 @@ async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
     assert (window.view.incident,) == live.monitor.state.open_incidents
 
 
+@pytest.mark.slow
 async def test_why_is_about_the_headline_also_after_another_incident_was_opened(
     window: MainWindow, live: FakeCluster
 ) -> None:
@@ -371,6 +390,7 @@ async def test_why_is_about_the_headline_also_after_another_incident_was_opened(
     assert window.panels.side.title.text() == "Why the cluster is healthy"
 
 
+@pytest.mark.slow
 async def test_open_incident_is_named_once_the_headline_is_about_something_else(
     window: MainWindow, live: FakeCluster
 ) -> None:

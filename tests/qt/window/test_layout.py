@@ -97,6 +97,7 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     await until(lambda: timeline.y() > graphs.geometry().bottom())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("height", "counts"), [(800, [0, 3, 0]), (1_080, [3, 0, 3])])
 async def test_lane_per_node_follows_the_height_until_the_user_chooses(
     watching: MainWindow, height: int, counts: list[int]
@@ -111,6 +112,7 @@ async def test_lane_per_node_follows_the_height_until_the_user_chooses(
         assert action.isChecked() is (count == 0)
 
 
+@pytest.mark.slow
 async def test_list_of_graphs_has_room_only_with_metrics_and_gives_way(watching: MainWindow, live: FakeCluster) -> None:
     panels = watching.panels
     watching.resize(1_280, 800)
@@ -136,6 +138,7 @@ async def test_timeline_has_its_ten_rows_in_a_tall_window(watching: MainWindow) 
     assert round(watching.panels.timeline.rows.viewport().height() / measures_for(1_280).row) == WANTED_ROWS
 
 
+@pytest.mark.slow
 async def test_long_notice_in_a_small_window_cuts_no_graph(watching: MainWindow) -> None:
     panels = watching.panels
     watching.resize(800, 560)
@@ -158,6 +161,7 @@ def test_more_height_goes_to_timeline_and_graphs_in_turn(second_px: int, rows: i
     assert share_height(graphs_px(2, plot_px) + chips_px + rows * measures.row, 2, measures) == (2, plot_px)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("width", "side_px"), [(1_140, 380), (1_500, 400)])
 async def test_side_panel_takes_at_most_a_third_by_default(watching: MainWindow, width: int, side_px: int) -> None:
     watching.resize(width, 800)
@@ -171,6 +175,7 @@ def test_second_graph_is_left_out_before_the_latency_gets_small() -> None:
     assert fit_graphs(graphs_px(1, MIN_GRAPH_PX), 2) == (1, MIN_GRAPH_PX)
 
 
+@pytest.mark.slow
 async def test_notice_does_not_move_the_graphs(watching: MainWindow) -> None:
     watching.resize(1_280, 1_000)
     heights = []

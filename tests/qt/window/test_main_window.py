@@ -171,6 +171,7 @@ async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, ho
     assert window.panels.banner.text == host.error
 
 
+@pytest.mark.slow
 async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_in(
     watching: MainWindow, live: FakeCluster, host: FakeHost
 ) -> None:
@@ -203,6 +204,7 @@ async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow,
 # Watching
 
 
+@pytest.mark.slow
 async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: FakeCluster) -> None:
     assert watching.windowTitle() == "Demo [DEMO] · Helios"
     live.status("node2", leader="node2", term=5)
@@ -210,6 +212,7 @@ async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: F
     await until(lambda: watching.panels.nodes.cards["node2"].card.state == "Leader")
 
 
+@pytest.mark.slow
 async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 5)
@@ -220,6 +223,7 @@ async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, l
     assert live.monitor.reconnects == 1
 
 
+@pytest.mark.slow
 async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: FakeCluster) -> None:
     other = FakeCluster()
     other.phase("node1", Phase.CONNECTING)
@@ -244,6 +248,7 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
 # Hold
 
 
+@pytest.mark.slow
 async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, live: FakeCluster) -> None:
     press(watching, "Ctrl+P")
     await arrived(watching)
@@ -296,6 +301,7 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
         await until(lambda: any(row.incident for row in timeline.page.rows))
 
 
+@pytest.mark.slow
 async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: FakeCluster) -> None:
     header = watching.panels.header
     click(header.pause)
@@ -325,6 +331,7 @@ async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> 
     assert header.pause.text() == "Pause"
 
 
+@pytest.mark.slow
 async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: MainWindow) -> None:
     fake = FakeCluster(environment="")
     fake.go_live()
@@ -407,6 +414,7 @@ async def test_first_window_and_dialogs_fit_on_a_small_screen(
 # Keyboard and screen readers
 
 
+@pytest.mark.slow
 async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
     watching: MainWindow, live: FakeCluster, host: FakeHost, demo: FakeDemo
 ) -> None:
@@ -512,6 +520,7 @@ async def test_search_for_report_lists_the_incident_report_first(watching: MainW
     assert [title for title in titles if "report" in title] == ["Incident report…"]
 
 
+@pytest.mark.slow
 async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow) -> None:
     palette = watching.command_controller.palette
     palette.open()
@@ -534,6 +543,7 @@ async def test_only_about_settings_and_quit_move_to_the_application_menu_of_maco
     assert moved == {"About Helios Desktop": "AboutRole", "Settings…": "PreferencesRole", "Quit": "QuitRole"}
 
 
+@pytest.mark.slow
 async def test_settings_offer_a_cluster_that_was_saved_since_they_were_open(window: MainWindow, host: FakeHost) -> None:
     host.settings.watch(host.saved_clusters.path)
     choose_action(window.commands["settings.show"])

@@ -1,11 +1,14 @@
 """What belongs to one cluster stays there, and the palette and the menus find everything once."""
 
+import pytest
+
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import Titles, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 
 
+@pytest.mark.slow
 async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: FakeCluster) -> None:
     panels, other = watching.panels, FakeCluster("http://127.0.0.1:9090", name="Other")
     other.go_live()

@@ -45,6 +45,7 @@ async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) ->
     assert not any(dialog.isVisible() for dialog in watching.findChildren(QDialog))
 
 
+@pytest.mark.slow
 async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow) -> None:
     panels = watching.panels
     watching.pacer.refresh()
@@ -57,6 +58,7 @@ async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindo
     assert panels.splitter.sizes()[1] < lists_px + 50
 
 
+@pytest.mark.slow
 async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWindow) -> None:
     side = watching.panels.side
     watching.view.navigator.open_page("inspector")
@@ -69,6 +71,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
     assert side.width() == chosen < before - 40
 
 
+@pytest.mark.slow
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: FakeCluster) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
     show(watching.view, None)
@@ -79,6 +82,7 @@ async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, l
     assert watching.panels.banner.text == "About this cluster."
 
 
+@pytest.mark.slow
 async def test_graphs_are_never_cut_by_the_timeline(watching: MainWindow) -> None:
     panels = watching.panels
     watching.resize(1_280, 1_000)

@@ -28,6 +28,7 @@ async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_pa
     await fake.monitor.close_recording()
 
 
+@pytest.mark.slow
 async def test_live_in_the_header_opens_the_node_with_the_worst_connection(
     window: MainWindow, live: FakeCluster
 ) -> None:

@@ -1,5 +1,6 @@
 """Each interface rule is documented with existing tests. Also the rules that concern the whole window."""
 
+import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QTableView
@@ -35,6 +36,7 @@ async def test_tab_order_is_the_reading_order(live: FakeCluster, hidden_window: 
     assert QApplication.focusWidget() is stops[-1]
 
 
+@pytest.mark.slow
 async def test_graphs_can_be_read_as_a_table(recorded: FakeCluster, hidden_window: MainWindow) -> None:
     window = hidden_window
     window.resize(1280, 1000)

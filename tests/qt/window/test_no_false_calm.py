@@ -15,6 +15,8 @@ from tests.support.recordings import begin, written
 from tests.support.reports import report
 from tests.support.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 async def headline_of(window: MainWindow, path: Path) -> str:
     replay, _warning = await Opener(path.parent).open(path, 0)

@@ -66,6 +66,7 @@ async def lose_leader(window: MainWindow, fake: FakeCluster) -> None:
     await loaded(window)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("minute")
 async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_it_loads(window: MainWindow) -> None:
     panels, height = window.panels, window.panels.nodes.height()
@@ -91,6 +92,7 @@ async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_
     assert (seen(window), panels.side.isVisible()) == (("Healthy", "Leader", "760"), False)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("minute")
 async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thread(
     window: MainWindow, monkeypatch: pytest.MonkeyPatch
@@ -124,6 +126,7 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
     assert (shown, window.view.is_present) == ([30], True)
 
 
+@pytest.mark.slow
 async def test_without_a_journal_pause_works_and_other_times_have_only_graphs(
     window: MainWindow, fake: FakeCluster
 ) -> None:
@@ -139,6 +142,7 @@ async def test_without_a_journal_pause_works_and_other_times_have_only_graphs(
     assert "5 ms" in [row[1] for row in legend(window.panels.charts)]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("minute")
 async def test_legend_names_its_time_in_a_zoomed_range(window: MainWindow) -> None:
     charts = window.panels.charts
@@ -151,6 +155,7 @@ async def test_legend_names_its_time_in_a_zoomed_range(window: MainWindow) -> No
     assert legend(charts)[0][1] == "now"
 
 
+@pytest.mark.slow
 async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
     window: MainWindow, minute: FakeCluster
 ) -> None:
@@ -169,6 +174,7 @@ async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
     assert (window.view.is_present, window.panels.why.isVisible()) == (True, True)
 
 
+@pytest.mark.slow
 async def test_pause_names_a_fault_that_began_while_the_timeline_was_hidden(
     window: MainWindow, minute: FakeCluster
 ) -> None:
@@ -181,6 +187,7 @@ async def test_pause_names_a_fault_that_began_while_the_timeline_was_hidden(
     assert "node1" in window.panels.header.headline.text
 
 
+@pytest.mark.slow
 async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: FakeCluster) -> None:
     for _second in range(30):
         go_on(minute, 1)
@@ -199,6 +206,7 @@ async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: F
     assert [row.at_ns for row in rows.selected_rows()] == [event.at_ns]
 
 
+@pytest.mark.slow
 async def test_cards_have_the_reports_that_arrived_together(window: MainWindow, minute: FakeCluster) -> None:
     """A click snaps to a sample, and so lands before the tick that would bring the other nodes' figures."""
     at_ns = minute.monitor.now_ns()
@@ -209,6 +217,7 @@ async def test_cards_have_the_reports_that_arrived_together(window: MainWindow, 
     assert [(shown["Commit"], shown["Lag"]) for shown in values] == [("760", "0")] * 3
 
 
+@pytest.mark.slow
 async def test_new_leader_has_no_latency_from_its_time_as_follower(window: MainWindow, minute: FakeCluster) -> None:
     go_on(minute, 1, leader="node2", term=5)
     at_ns = minute.monitor.now_ns()
@@ -220,6 +229,7 @@ async def test_new_leader_has_no_latency_from_its_time_as_follower(window: MainW
     assert {row[0]: row[1] for row in legend(window.panels.charts)}["node2"] == "leader"
 
 
+@pytest.mark.slow
 async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainWindow, minute: FakeCluster) -> None:
     await lose_leader(window, minute)
     closed_ns = minute.monitor.now_ns()
@@ -247,6 +257,7 @@ async def test_pause_and_a_time_in_the_future_select_the_present(window: MainWin
     assert window.view.now_ns == minute.now_ns
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("minute")
 async def test_other_cluster_has_nothing_of_the_past_of_the_first(window: MainWindow, recorded: FakeCluster) -> None:
     click_time(window, START_S + 20)
@@ -261,6 +272,7 @@ async def test_other_cluster_has_nothing_of_the_past_of_the_first(window: MainWi
     assert window.view.health.leader == "node2"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("minute")
 async def test_selected_time_claims_nothing_while_the_faults_cannot_be_read(window: MainWindow) -> None:
     click_time(window, START_S + 20)
@@ -271,6 +283,7 @@ async def test_selected_time_claims_nothing_while_the_faults_cannot_be_read(wind
     assert seen(window) == ("The cluster was healthy", "Leader", "720")
 
 
+@pytest.mark.slow
 async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: MainWindow, minute: FakeCluster) -> None:
     go_on(minute, 10)
     assert window.view.is_calm
@@ -278,6 +291,7 @@ async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: Main
     assert (window.view.health.headline, window.view.is_calm) == ("Healthy", False)
 
 
+@pytest.mark.slow
 async def test_related_event_selects_its_time_and_now_leads_back(window: MainWindow, recorded: FakeCluster) -> None:
     path = await written(recorded)
     (lost,), elected = events_of(path, "leader_lost"), events_of(path, "leader_change")[-1]
@@ -289,6 +303,7 @@ async def test_related_event_selects_its_time_and_now_leads_back(window: MainWin
     assert (window.view.is_present, window.panels.side.isVisible()) == (True, False)
 
 
+@pytest.mark.slow
 async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow, live: FakeCluster) -> None:
     go_on(live, 20)
     elect(live)
@@ -303,6 +318,7 @@ async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow,
     assert row.text.startswith("node2 became leader")
 
 
+@pytest.mark.slow
 async def test_bookmark_leads_to_its_time(window: MainWindow, minute: FakeCluster) -> None:
     click_time(window, START_S + 20)
     press(window, "Ctrl+B")
@@ -319,6 +335,7 @@ async def test_bookmark_leads_to_its_time(window: MainWindow, minute: FakeCluste
     assert seen(window) == ("The cluster was healthy", "Leader", "720")
 
 
+@pytest.mark.slow
 async def test_event_of_an_earlier_run_is_explained_from_the_journal(window: MainWindow, recorded: FakeCluster) -> None:
     first = events_of(await written(recorded), "leader_change")[0]
     assert first < recorded.monitor.log.first

@@ -86,6 +86,7 @@ def highlighted(window: MainWindow) -> list[str]:
     ]
 
 
+@pytest.mark.slow
 async def test_everything_has_each_message_once(window: MainWindow, two_days: FakeCluster) -> None:
     charts = window.panels.charts
     for _step in range(6):
@@ -97,6 +98,7 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: Fa
         two_days.now_s += 37
 
 
+@pytest.mark.slow
 async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: FakeCluster) -> None:
     charts, timeline = window.panels.charts, window.panels.timeline
     spike = place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y()))
@@ -116,6 +118,7 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     assert (timeline.rows.current.type, round(timeline.rows.current.at_ns / NS, 3)) == ("latency", SPIKE_S)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("two_days")
 async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWindow) -> None:
     charts, tables = window.panels.charts, list[str]()
@@ -126,6 +129,7 @@ async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWin
     assert delegate.displayText("request_vote", QLocale()).split() == ["request_vote", "peak", "77", "ms"]
 
 
+@pytest.mark.slow
 async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow, live: FakeCluster) -> None:
     run(live, 5)
     live.now_s += 0.5
@@ -136,6 +140,7 @@ async def test_peak_leads_to_its_message_without_a_recording(window: MainWindow,
     assert '"p99_value_ms": 404.5' in await click_value(window, graph(window.panels.charts), 1, 3)
 
 
+@pytest.mark.slow
 async def test_message_opens_at_the_value_of_that_peer_and_rpc(window: MainWindow, live: FakeCluster) -> None:
     def stats(p99_ms: float) -> dict[str, float]:
         return {"count": 9, "avg_value_ms": 2, "min_value_ms": 1, "max_value_ms": 900, "p99_value_ms": p99_ms}
@@ -156,6 +161,7 @@ async def test_message_opens_at_the_value_of_that_peer_and_rpc(window: MainWindo
     assert window.panels.charts.scale.width_px >= 390, "the side panel leaves room for the plot"
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("two_days")
 async def test_name_of_the_sender_is_not_cut(window: MainWindow) -> None:
     charts = window.panels.charts

@@ -53,6 +53,7 @@ def names(window: MainWindow) -> list[str]:
     return [row.saved_cluster.name for row in window.start_page.saved_clusters]
 
 
+@pytest.mark.slow
 async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_password(
     window: MainWindow, host: FakeHost
 ) -> None:
@@ -73,6 +74,7 @@ async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_pas
     assert await host.secrets.get("prod", "password") == "hush"
 
 
+@pytest.mark.slow
 async def test_duplicate_gets_a_name_of_its_own(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
     manage(window, 0, "Duplicate")
@@ -80,6 +82,7 @@ async def test_duplicate_gets_a_name_of_its_own(window: MainWindow, host: FakeHo
     await until(lambda: names(window) == ["shop-prod", "shop-prod (2)", "shop-prod (3)"])
 
 
+@pytest.mark.slow
 async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
     host.saved_clusters.path.write_text("[", "utf-8")
@@ -100,6 +103,7 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
     assert window.start_page.back.isHidden()
 
 
+@pytest.mark.slow
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
     path.parent.mkdir(parents=True)
@@ -146,6 +150,7 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     await until(lambda: host.recordings == [recorded.monitor.recording_path])
 
 
+@pytest.mark.slow
 async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / "http-a-1.journal"
     unlisted = path.with_suffix(".new")  # the page may still be reading the folder
@@ -160,6 +165,7 @@ async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWind
     await until(lambda: host.recordings == [path])
 
 
+@pytest.mark.slow
 async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
     unlisted = path.with_suffix(".new")
@@ -174,6 +180,7 @@ async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host
     assert "This history is damaged" in page.recordings[0].accessibleName()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reader", ["list_histories", "read_histories"])
 async def test_reading_stops_when_a_cluster_is_shown(
     hidden_window: MainWindow, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, reader: str

@@ -73,6 +73,7 @@ def least_px(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
     measure_text.cache_clear()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(1_366, 700), (1_280, 800), (2_560, 1_440)])
 async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size: tuple[int, int]) -> None:
     cluster, panels = PlainCluster(), window.panels
@@ -98,6 +99,7 @@ async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size
         assert heights(window) == before
 
 
+@pytest.mark.slow
 async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: MainWindow) -> None:
     cluster = PlainCluster()
     cluster.run(60)
@@ -118,6 +120,7 @@ async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: 
     assert [row.peak for row in placed.graph.legend_rows(None)] == [750]
 
 
+@pytest.mark.slow
 async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindow) -> None:
     cluster, header = PlainCluster(watched=1), window.panels.header
     cluster.run(50)
@@ -134,6 +137,7 @@ async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindo
     assert not header.heading.warning.isVisible()
 
 
+@pytest.mark.slow
 async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(window: MainWindow) -> None:
     cluster, header = PlainCluster(), window.panels.header
     cluster.run(20)
@@ -152,6 +156,7 @@ async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(
         assert (window.panels.nodes.cards["node3"].card.cause == "no status") is bool(failing)
 
 
+@pytest.mark.slow
 async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> None:
     cluster, header = PlainCluster(watched=1), window.panels.header
     cluster.run(20)
@@ -162,6 +167,7 @@ async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> Non
     assert (header.headline.text, header.property("health")) == ("Lost the connection to node1", "degraded")
 
 
+@pytest.mark.slow
 async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(window: MainWindow) -> None:
     cluster, charts = PlainCluster(), window.panels.charts
     for silent in ((), ("node2",), (), ("node3",), ("node3", "node4")):
@@ -176,6 +182,7 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
         assert words in charts.toolTip() if words else not charts.toolTip()
 
 
+@pytest.mark.slow
 async def test_click_in_a_fault_does_not_snap_to_a_sample_before_it(window: MainWindow) -> None:
     cluster, charts = PlainCluster(), window.panels.charts
     cluster.run(30)

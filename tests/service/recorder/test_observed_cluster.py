@@ -413,6 +413,7 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
     assert [record.getMessage() for record in caplog.records if record.levelname == "ERROR"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
 async def test_history_needs_the_permission_to_watch(observed: Observed, path: str) -> None:
     now_ns = time.time_ns()
@@ -466,6 +467,7 @@ async def test_incomplete_login_is_an_error_at_the_start() -> None:
         await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions(username="ada"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
 async def test_openapi_document_has_only_paths_that_exist(observed: Observed, path: str) -> None:
     async with observed.serving(), aiohttp.ClientSession() as http:

@@ -63,6 +63,7 @@ def test_broken_link_is_found_at_the_slowest_pace() -> None:
     assert not result_of(run, FAULTS[run.truth.fault].expected, slowdown=4).product.mistakes
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("slowdown", "shift"), [(2, 0), (2, 2), (4, 0), (4, 6)])
 def test_calm_cluster_stays_healthy_if_it_is_polled_less_often(slowdown: int, shift: int) -> None:
     run = read_run(RECORDINGS / f"calm{SUFFIX}")

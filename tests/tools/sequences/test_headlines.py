@@ -27,6 +27,7 @@ def between(rows: Sequence[Row], since: float, until: float) -> list[Row]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["go-leader-machine-reboots", "go-follower-machine-reboots"])
 def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name: str) -> None:
     truth, rows, history = replayed(name)
@@ -72,6 +73,7 @@ def test_member_whose_loss_stopped_writes_is_in_the_alert_if_only_the_leader_is_
     assert [news.nodes for news in history.sent()] == [("node-1",), ("node-1",), ("node-1", "node-3")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["go-follower-cut-off-while-one-is-down", "go-leader-cut-off-then-split-brain"])
 def test_member_that_is_cut_off_while_another_is_down_is_named_until_it_is_back(name: str) -> None:
     truth, rows, _history = replayed(name)
@@ -130,6 +132,7 @@ def test_full_database_is_one_critical_alert() -> None:
     assert len({news.key for news in history.sent() if news.level == "critical"}) == 1
 
 
+@pytest.mark.slow
 def test_third_restart_begins_its_own_incident() -> None:
     truth, _rows, history = replayed("etcd-third-restart")
     began = [incident.since for incident in history.incidents]

@@ -67,11 +67,13 @@ def check_loss_of_followers(seed: int, setup: Setup, lost: int, kind: str) -> No
     assert any(news.level == "critical" for news in history.sent()) == (2 * lost >= setup.nodes), text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dialect", DIALECTS)
 def test_three_of_five_lost_is_an_outage_with_a_critical_alert(dialect: str) -> None:
     check_loss_of_followers(1, Setup(5, dialect, tuple(range(5))), 3, "kill")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lost", [1, 2])
 def test_nodes_that_die_behind_their_gateways_are_judged_rightly(lost: int) -> None:
     check_loss_of_followers(1, Setup(3, "guide", (0, 1, 2), has_sidecars=True), lost, "kill")
@@ -108,6 +110,7 @@ def test_clean_election_is_no_outage() -> None:
         ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "advice"),
     [
@@ -128,6 +131,7 @@ def test_fault_during_an_outage_is_not_its_cause() -> None:
     assert [(row.subject, row.nodes) for row in rows_of(state) if row.outage] == [("Writes are stopped.", ())]
 
 
+@pytest.mark.slow
 def test_one_follower_of_the_go_server_shows_that_its_leader_has_no_majority() -> None:
     check_loss_of_followers(1, Setup(5, "go", (1,)), 3, "kill")
 

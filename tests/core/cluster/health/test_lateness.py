@@ -47,6 +47,7 @@ def test_sleep_is_a_blind_span_if_a_status_precedes_the_first_tick() -> None:
     assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [60]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("before", "after"), [("", "a"), ("a", ""), ("", "")])
 def test_sleep_in_which_writes_were_applied_lengthens_no_outage(before: str, after: str) -> None:
     cluster = PolledCluster()

@@ -87,6 +87,7 @@ def test_restarts_prove_an_outage_although_their_uptimes_arrive_after_the_next_c
     assert_is_proved(outage, 55, 89)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("uptime_after_s", range(5))
 def test_restarts_while_the_monitor_was_cut_off_prove_no_outage(uptime_after_s: int) -> None:
     """The nodes had run for a while when the monitor saw them again, so their start did not end the silence."""

@@ -112,6 +112,7 @@ def _address(node: str) -> str:
     return f"{node}:8080"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node", ["node1", "node2"])
 @pytest.mark.parametrize(
     ("cause", "diagnosis"),
@@ -138,6 +139,7 @@ def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -
     assert cluster.run(10)[-1].level is Health.CRITICAL
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "cause", [Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.NOT_ADMIN, Cause.TLS, Cause.UNKNOWN_HOST, Cause.SLEPT]
 )
@@ -189,6 +191,7 @@ def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) 
     assert "node_unreachable" not in {event.type for event in cluster.events}
 
 
+@pytest.mark.slow
 def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
     cluster = Plain()
     cluster.writes = 0
@@ -201,6 +204,7 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
     assert cluster.run(10)[-1].level is Health.DEGRADED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("silent", "headline"), [(FIVE[3:], "3 of 5 nodes take no part"), (FIVE[2:], "3 of 5 nodes are not responding")]
 )
@@ -255,6 +259,7 @@ def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
     assert failed_ns - cluster.state.outages[0].began_ns[0] <= 10 * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("writes", "cause", "uptimes_s"), [(0, Cause.LOGIN_EXPIRED, (120, 90)), (50, Cause.REFUSED, (1, 1))]
 )
@@ -413,6 +418,7 @@ def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None
     assert "node2 names node1 as leader, but no commit confirms that." in driver.state.health.detail
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("own", "headline"),
     [
@@ -536,6 +542,7 @@ def _followers_name_nobody(name: str | None) -> Callable[[dict[str, Any]], None]
     return lambda data: data.update({} if data["state"] == "Leader" else {"leader": name})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 50])
 @pytest.mark.parametrize(
     "spell", [*SPELLINGS.values(), _numeric_ids, _followers_name_nobody(None), _followers_name_nobody("")]

@@ -15,6 +15,7 @@ def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> Non
     assert (health.level, health.tolerance) == (Health.DEGRADED, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("failing", "first_step", "partitioned"),
     [
@@ -173,6 +174,7 @@ def test_member_whose_partition_heals_is_not_unreachable_in_between(cut_s: int) 
     assert (Reachability.UNREACHABLE not in spans, spans[-1]) == (True, Reachability.REACHABLE)
 
 
+@pytest.mark.slow
 def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
     cluster = PolledCluster(5, calm_s=20)
     cluster.change("b", cut="acde", leader="", syncs=0, commits=False)
@@ -187,6 +189,7 @@ def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
     assert not cluster.state.health.members["b"].is_lost
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_status", [True, False])
 @pytest.mark.parametrize("are_stopped", [True, False])
 def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(

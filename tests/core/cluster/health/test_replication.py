@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 
 from helios_desktop.core.cluster.health.replication import find_link
@@ -69,6 +70,7 @@ def test_follower_behind_a_go_gateway_has_no_links(captures: Path) -> None:
     assert links(played(captures / "steady_follower_60s_header.jsonl", 30).state) == {}
 
 
+@pytest.mark.slow
 @examples(15)
 @given(recordings())
 def test_links_lead_only_to_other_members(recording: list[Observation]) -> None:

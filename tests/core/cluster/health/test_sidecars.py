@@ -10,6 +10,7 @@ from tests.core.cluster.health.test_plain_servers import Plain
 from tests.support.fold_driver import THREE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 50])
 def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> None:
     cluster = Plain(writes=writes)
@@ -53,6 +54,7 @@ def test_gateway_that_reports_its_error_only_once_is_no_sign_of_its_node_either(
     assert cluster.state.health.members["node2"].silence
 
 
+@pytest.mark.slow
 def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_leader() -> None:
     cluster = Plain(writes=0)
     cluster.failing = set(THREE[:2])
@@ -61,6 +63,7 @@ def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_
     assert next(at for at, level in cluster.alerts() if level == "critical") <= 37
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sends_errors", [True, False])
 def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_without_a_status(sends_errors: bool) -> None:
     cluster, seen = Plain(), []
@@ -85,6 +88,7 @@ def test_time_without_statuses_is_not_called_time_without_writes() -> None:
     )
 
 
+@pytest.mark.slow
 def test_restart_that_reaches_back_into_a_closed_incident_states_no_upper_bound() -> None:
     cluster = Plain()
     cluster.report_uptime("node1", 86_400)

@@ -24,6 +24,7 @@ def in_alarm(silent: Collection[str] = THREE[1:], writes: int = 0) -> Plain:
     return cluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("silent", [THREE[1:], THREE[:2]])
 def test_idle_cluster_whose_gateways_return_with_their_old_uptimes_had_no_outage(silent: tuple[str, ...]) -> None:
     cluster = in_alarm(silent)
@@ -50,6 +51,7 @@ def test_guess_is_withdrawn_only_when_the_last_node_is_back() -> None:
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("support", ["commits ended", "new term", "restart", "no uptime", "no leader"])
 def test_guess_stays_if_anything_supports_it(support: str) -> None:
     cluster = in_alarm(writes=50 if support == "commits ended" else 0)
@@ -65,6 +67,7 @@ def test_guess_stays_if_anything_supports_it(support: str) -> None:
     assert cluster.state.outages[0].shortest_ns >= 30 * NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 50])
 @pytest.mark.parametrize("are_back", [False, True])
 def test_commit_withdraws_the_guess_if_the_nodes_stay_silent(writes: int, are_back: bool) -> None:
@@ -99,6 +102,7 @@ def test_second_outage_of_a_busy_cluster_is_not_taken_for_that_of_an_idle_one() 
     assert len(cluster.state.outages) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late_s", [20, 35, 100])
 def test_withdrawn_outage_is_restored_if_the_nodes_were_back_before_their_gateways(late_s: int) -> None:
     cluster = in_alarm(writes=50)

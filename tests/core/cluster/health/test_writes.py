@@ -72,6 +72,7 @@ def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum(
     assert not any(outage.is_proved for outage in driver.state.outages)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("login_s", range(1, 9))
 def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int) -> None:
     cluster, levels = PolledCluster(calm_s=0, connecting="bc"), []
@@ -151,6 +152,7 @@ def test_leader_that_commits_without_a_majority_is_named_and_its_writes_count() 
     assert driver.state.health.writes is Writes.WORKING
 
 
+@pytest.mark.slow
 def test_stall_is_not_over_as_soon_as_its_clients_give_up() -> None:
     cluster = PolledCluster()
     cluster.load.per_second = 0

@@ -2,6 +2,8 @@
 
 from collections.abc import Mapping
 
+import pytest
+
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, MAX_ROLE_SPANS, Spans, update_role_spans
 from helios_desktop.core.cluster.history.roles import leadership_intervals, role_intervals, unknown_ns
 from helios_desktop.core.cluster.state import MAX_SPANS, BlindSpan, ClusterState, LeadershipSpan, NodeState
@@ -174,6 +176,7 @@ def test_leader_is_unknown_during_a_blind_span() -> None:
     assert unknown_ns(driver.state, 0, driver.now_ns) == 22 * NS
 
 
+@pytest.mark.slow
 def test_blind_spans_split_leaderships() -> None:
     driver = FoldDriver()
     for term, leader in ((1, "node1"), (2, "node2")):

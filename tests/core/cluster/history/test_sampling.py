@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.cluster.history.metric_history import MAX_NAMES, choose_metrics, names_with_history
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.history.series_store import new_samples, restore_series, versions
@@ -34,6 +36,7 @@ def test_chosen_metric_gets_a_history_of_all_nodes_in_place_of_another() -> None
     assert len(names_with_history(monitor.series)) == MAX_NAMES
 
 
+@pytest.mark.slow
 def test_deleted_metrics_make_room_and_leave_the_memory() -> None:
     fake = with_metrics(1)
     for node in NODES[1:]:
@@ -79,6 +82,7 @@ def test_node_that_catches_up_is_no_peak_of_commits() -> None:
     assert [series.values.tolist() for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [[10, 10]]
 
 
+@pytest.mark.slow
 def test_rare_statuses_have_a_rate_of_commits() -> None:
     fake = FakeCluster()
     fake.phase("node2", Phase.LIVE)
@@ -98,6 +102,7 @@ def test_value_that_cannot_be_drawn_or_was_reset_ends_the_one_before() -> None:
     assert {key.name for key, series in states if series.is_lasting} == {"vote"}
 
 
+@pytest.mark.slow
 async def test_saved_part_has_the_history_of_a_chosen_metric(tmp_path: Path) -> None:
     fake = await begin(tmp_path / "whole.journal")
     fake.go_live()

@@ -42,6 +42,7 @@ def breaks(series: Series | None) -> list[float]:
     return [at - START_S for at in series.breaks_s.tolist()]
 
 
+@pytest.mark.slow
 def test_samples_are_split_at_any_nanosecond() -> None:
     rng, began_ns = random.Random(5), 1_800_000_000 * NS
     times_ns = sorted(rng.randrange(began_ns, began_ns + 60 * NS) for _sample in range(500))

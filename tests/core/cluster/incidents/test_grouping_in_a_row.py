@@ -15,6 +15,7 @@ from tests.support.files import FIXTURES
 from tests.support.polled_cluster import PolledCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "killed", "frozen"),
     [

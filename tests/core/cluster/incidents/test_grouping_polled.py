@@ -43,6 +43,7 @@ def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     assert incident.text() == "a is probably frozen; before that, c was probably partitioned"  # c was not restarted
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("missing", [0, 1, 40])
 @pytest.mark.parametrize("term", [2, 1])
 def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: int, term: int) -> None:
@@ -72,6 +73,7 @@ def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still
     assert cluster.state.health.leader is None
 
 
+@pytest.mark.slow
 def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago() -> None:
     cluster = PolledCluster()
     cluster.change("c", syncs=0, sends=False, commits=False, pending=3)
@@ -139,6 +141,7 @@ def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_l
     assert (stop.cause, ((stop.until_ns or 0) - stop.since_ns) / NS) == ("stopped", 22)
 
 
+@pytest.mark.slow
 def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() -> None:
     cluster = PolledCluster(calm_s=4, connecting="c")
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)

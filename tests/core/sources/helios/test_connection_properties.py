@@ -46,6 +46,8 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.examples import IS_FUZZING
 
+pytestmark = pytest.mark.slow
+
 ENDS: Final = frozenset({Phase.IDLE, Phase.REJECTED, Phase.CLOSED})
 CLOSED: Final = [Cause.SERVER_CLOSED, Cause.LOGIN_EXPIRED, Cause.REVOKED, Cause.TOO_SLOW, Cause.TOO_MANY]
 """The causes with which an open socket can close."""

@@ -259,6 +259,7 @@ async def test_status_is_polled_while_a_proxy_blocks_the_websocket() -> None:
     assert phases.index(Phase.POLLING) < watcher.seen.index(watcher.answers[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("before_upgrade", [swallow, cut_off])
 async def test_proxy_that_ignores_the_upgrade_blocks_the_websocket(
     before_upgrade: object, monkeypatch: pytest.MonkeyPatch

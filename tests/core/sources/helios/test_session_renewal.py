@@ -4,6 +4,7 @@ import asyncio
 import json
 import time
 
+import pytest
 from aiohttp import web
 
 from helios_desktop.core.model.observation import Kind, Phase
@@ -33,6 +34,7 @@ async def pass_time(watcher: SessionWatcher, session: HeliosSession, seconds: in
         await watcher.until(lambda count=frames: len(watcher.texts(Kind.FRAME)) > count)  # type: ignore[misc]
 
 
+@pytest.mark.slow
 async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
     async with guide_server() as server:
         server.expires_s = time.time() + 40
@@ -62,6 +64,7 @@ async def start_renewal(watcher: SessionWatcher, session: HeliosSession) -> None
     watcher.jump(session, 9)
 
 
+@pytest.mark.slow
 async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> None:
     gateway, sockets = SmallGateway(), []
     gateway.expires_in = 10
@@ -83,6 +86,7 @@ async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> 
         assert watcher.texts(Kind.FRAME) == [uptime(second, second) for second in (1, 3, 4)]
 
 
+@pytest.mark.slow
 async def test_old_socket_stays_if_the_new_one_is_closed_without_a_message() -> None:
     gateway, sockets = SmallGateway(), []
     gateway.expires_in = 10

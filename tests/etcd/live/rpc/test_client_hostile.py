@@ -49,6 +49,7 @@ async def failure_of(respond: Respond, call: Call = Call.STATUS, timeout_s: floa
     return raised.value.failure
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", [name for name in ON_CALLS if name != "trickle"])
 async def test_attack_fails_one_call(attack: str) -> None:
     failure = await failure_of(ON_CALLS[attack])
@@ -116,6 +117,7 @@ frames = st.builds(
 changes = st.lists(st.tuples(st.integers(0, 200), st.integers(0, 2), st.binary(max_size=3)), max_size=3)
 
 
+@pytest.mark.slow
 @examples(30)
 @given(st.sampled_from([Call.STATUS, Call.MEMBER_LIST]), st.lists(frames, max_size=3), changes, st.booleans())
 async def test_fuzzed_response_is_returned_or_is_a_call_error(

@@ -89,6 +89,7 @@ def test_cut_off_file_is_read_up_to_there(packing: str, tmp_path: Path) -> None:
     assert "cut off" in found[0].remark
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("packing", PACKED)
 def test_damage_raises_only_the_error_for_the_user(packing: str, tmp_path: Path) -> None:
     rng, whole = random.Random(1), PACKED[packing][0](LOG[:1000])
@@ -132,6 +133,7 @@ def test_pipe_is_read_with_an_unknown_total() -> None:
     assert progress[-1] == (4000, 0)
 
 
+@pytest.mark.slow
 def test_progress_rises_to_the_total_and_can_cancel(tmp_path: Path) -> None:
     paths = [saved(tmp_path / "a", LOG + b"other output\n" * 50_000), saved(tmp_path / "b", zipped(LOG))]
     progress: list[tuple[int, int]] = []

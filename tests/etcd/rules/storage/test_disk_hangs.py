@@ -43,6 +43,7 @@ def test_member_that_is_cut_off_does_not_hang() -> None:
     assert cluster.found == [("partitioned", "b")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pending", [0, 3])
 @pytest.mark.parametrize("cause", [Cause.REFUSED, Cause.TIMEOUT])
 def test_followers_that_wait_for_a_long_election_timeout_do_not_hang(cause: Cause, pending: int) -> None:

@@ -69,6 +69,7 @@ def test_incident_ends_with_the_last_slow_measurement() -> None:
     assert abs(incident.over_ns - repaired_ns) <= NS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("period_s", [10, 20])
 def test_repeated_hiccups_of_all_disks_are_no_incident(period_s: int) -> None:
     cluster = PolledCluster()

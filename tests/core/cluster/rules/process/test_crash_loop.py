@@ -6,6 +6,7 @@ from helios_protocol.timestamps import NS
 from tests.support.polled_cluster import PolledCluster
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ran_s", "is_loop"), [(20, True), (200, False)])
 def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int, is_loop: bool) -> None:
     cluster = PolledCluster()
