@@ -106,7 +106,7 @@ class Cluster:
     async def events(self) -> AsyncIterator[Event]:
         """Yield each event from now on (docs/reference/events.md), until the context manager of the cluster exits.
 
-        If the program is so slow that `MAX_WAITING` events wait, or 32 MiB of them, old ones are dropped.
+        If the program is so slow that `MAX_WAITING` events wait, or 16 MiB of them, old ones are dropped.
         """
         waiting: asyncio.Queue[int | None] = asyncio.Queue()
         kept, numbers = KeptEvents(), itertools.count()

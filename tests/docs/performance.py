@@ -68,7 +68,9 @@ METHODS: Final = {
     ),
     "memory-growth": (
         "Eight hours of the demo at 50×: growth of allocated memory in the last two. To find leaks, the limits on kept "
-        "events and samples are lowered. With the usual limits, memory grows until those are reached."
+        "events and samples are lowered. "
+        "Then, with the usual limits: the resident memory of a window on three calm clusters of three nodes, with ten "
+        "metrics each and a latency every second. It runs in virtual time, until eight hours add less than 1 %."
     ),
     "open-week": (
         "A recorded week of three etcd members, compared with a start of the window without a recording. A copy that "

@@ -187,7 +187,7 @@ def describe_incident(
         title=capitalized(title, *incident.nodes),
         duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
         period=("Since " if is_lasting and has_end else "")
-        + _period(incident, over_ns if has_end else None, zone)
+        + _period(incident, over_ns if has_end or incident.worst_outage else None, zone)
         + _status(incident, is_open=is_open),
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),

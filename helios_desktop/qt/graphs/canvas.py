@@ -304,7 +304,6 @@ class GraphCanvas(QWidget):
         if is_drawn:  # only the line and the values move
             self.show_values_at(self.pointed_ns)
             self._describe()
-            self.updated.emit()
         else:
             self.redraw()
 
@@ -474,7 +473,8 @@ class GraphCanvas(QWidget):
 
     def _show_selected_state(self) -> None:
         self._fill_tables()
-        if self.data.selected_state is not self._selected_state and not self._is_stale:
+        # Like the cards, the list keeps its values until the state has arrived. It is a third of the cost of a step.
+        if not (self.view.is_loading or self._is_stale):
             self.data = self.data._replace(selected_state=self._selected_state)
             self.updated.emit()
 
