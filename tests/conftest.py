@@ -4,6 +4,7 @@ import gc
 import os
 import shutil
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -35,6 +36,11 @@ for _name in list(os.environ):
         "QT_SCALE_FACTOR",
     }:
         del os.environ[_name]
+
+# The window shows local time, and the expected texts have UTC.
+os.environ["TZ"] = "UTC"
+if hasattr(time, "tzset"):
+    time.tzset()
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
     # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.

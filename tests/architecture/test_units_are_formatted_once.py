@@ -10,8 +10,12 @@ import pytest
 pytestmark = pytest.mark.slow
 
 ROOT: Final = Path(__file__).parents[2]
-# The rest of the gateway writes only logs and protocol errors, which are ASCII.
-SOURCES: Final = [*(ROOT / "helios_desktop").rglob("*.py"), ROOT / "helios_desktop/service/overview.py"]
+# The rest of the service writes only logs and protocol errors, which are ASCII.
+SOURCES: Final = [
+    path
+    for path in (ROOT / "helios_desktop").rglob("*.py")
+    if not path.is_relative_to(ROOT / "helios_desktop/service") or path.name == "overview.py"
+]
 FORMATTERS: Final = frozenset({"formatting.py", "timestamps.py"})
 _UNIT: Final = re.compile(r"(\{[^{}]*\}|\d)[ ](µs|ms|s|min|h|d|days?|[kKMGT]i?B|B|bytes|%|/s)(?![\w=])|\}\xa0")
 _TIME_OF_DAY: Final = re.compile(r"%H:%M(?!:%SZ)")

@@ -56,7 +56,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
     assert {incident.nodes for incident in incidents} == {(first.leader,)}
     evidence = describe_incident(next(known for known in incidents if known.is_closed), state, None).evidence
-    assert sum("is stopped" in line.what for line in evidence) == 1
+    assert sum("is down" in line.what for line in evidence) == 1
     # Alerts come from what listeners get.
     assert min(event.observation.received_ns for event in live) > started_ns
     assert {event.type for event in live} <= {"status", "latency", "uptime", "pong", "custom_metrics", "snapshot"}

@@ -36,16 +36,16 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     stops = [fault for fault in incident["faults"] if fault["cause"] == "stopped"]
     assert (stops[0]["node_id"], stops[0]["since"][:21]) == ("cp2", "2026-12-25T18:32:25.1")
     assert {stop["node_id"] for stop in stops} == {"cp1", "cp2", "cp3"}
-    assert " for 12.2 to " in incident["summary"]
+    assert " for 12 to " in incident["summary"]
     assert done.stderr.count("log lines from 3 files") == 1
     assert not list((tmp_path / "scratch").iterdir())
 
 
 def test_stops_in_turn_have_their_own_times_causes_and_outages(shell: Shell, logs: list[str]) -> None:
     assert [line.split(" ", 3)[3] for line in shell.run("incidents", *logs).stdout.splitlines()] == [
-        "cp2 was stopped for 10 s (killed or crashed); there was no leader for 1.2 to 1.6 s",
+        "cp2 was down for 10 s (killed or crashed); there was no leader for 1.2 to 1.6 s",
         "  then cp1 was stopped for 10 s",
-        "  then there was no leader for 12 to 13 s: cp2 and cp3 were stopped for up to 24 s",
+        "  then there was no leader for 12 to 13 s: cp2 and cp3 were down for up to 24 s",
     ]
 
 

@@ -68,7 +68,7 @@ def chromium(folder: Path, *arguments: str) -> str:
 def test_report_of_the_demo_has_the_election(recorded: tuple[Path, str]) -> None:
     report, stopped = recorded
     page = read_page(report.read_text(encoding="utf-8"))
-    assert re.search(rf"{stopped} (is|was) (probably )?(stopped|unreachable)", page.one("div", class_="first").text)
+    assert re.search(rf"{stopped} (is|was) (probably )?(down|unreachable)", page.one("div", class_="first").text)
     assert re.search(r"node\d became leader", page.one("div", class_="first").text)
     assert page.one("span", class_="environment").text == "DEMO"
     assert [name.text for name in page.all("div", class_="member")][:3] == ["node1", "node2", "node3"]

@@ -147,7 +147,9 @@ def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
     if observer is None or observer.error is None or not observer.has_error_for_status(now_ns):
         return card
     card = card._replace(values=(), cause_parts=(observer.error.value,))
-    return card if card.is_lost else card._replace(symbol="warning", state="Error", has_problem=True, is_past=False)
+    if card.is_lost:
+        return card
+    return card._replace(symbol="warning", state="Error", has_problem=True, is_past=False, role=Role.UNKNOWN)
 
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:

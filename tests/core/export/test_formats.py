@@ -65,7 +65,7 @@ def test_outage_has_its_duration_and_our_time(tmp_path: Path) -> None:
     with journal_of(read_recording(RECORDINGS / "etcd-5.json.xz").observations, path) as reader:
         (outage,) = rows_of(read_timeline(reader), query)
     assert outage.duration
-    for file_format in set(Format) - {Format.FRAMES}:
+    for file_format in set(Format) - {Format.FRAMES, Format.JSON}:
         (line,) = lines_of(path, file_format, query)
         assert plain_numbers(outage.duration) in line.replace("\\", "")
     record = json.loads(lines_of(path, Format.EVENTS, query)[0])

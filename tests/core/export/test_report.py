@@ -175,14 +175,14 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
     again = [replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in seen]
     path = record(tmp_path / "two.helios", seen, again)
     page = report(path)
-    assert page.one("h1").text == "Writes were slow"
+    assert page.one("h1").text == "Writes were slow; no data for 8 min 49 s"
     title = re.compile("n3 had a slow disk.* n1 was down")
     assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
         (first,) = state_at_time(reader, run.truth.zero_ns + 30 * NS).open_incidents
     page = report(path, about=first.key)
     assert title.match(page.one("h1").text)
-    assert headings(page) == [*SECTIONS, "Also in this range", *APPENDIX]
+    assert headings(page) == [*SECTIONS, *APPENDIX]
     assert page.one("div", class_="first").text.count("eu-west-1") == 1
 
 
@@ -207,7 +207,7 @@ def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     driver = three_live()
     play_seconds(driver, 60)
     page = report(record(tmp_path / "quiet.helios", driver.observations))
-    assert headings(page) == ["What was checked", "What could not be checked", *APPENDIX]
+    assert headings(page) == ["What happened", "What was checked", "What could not be checked", *APPENDIX]
     assert page.one("h1").text == "No incidents"
     assert page.one("p", class_="reason").text == "node1 is leader, term 1."
     assert [element.text for element in page.all("bdi", class_="line")] == ["cluster"]
@@ -244,8 +244,10 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     page = report(record(tmp_path / "runs.helios", driver.observations, second.observations))
     text = sentences(page)
     assert text == [
-        "08:01:00.0 Helios Desktop lost its connection to node1, node2 and node3 (unreachable) · 30 min",
-        "08:32:00.0 No data. Nothing was recorded: the cluster was not being monitored. · 5 min",
+        "08:00:00 Recording started. node1 was leader, term 1.",
+        "08:01:00 Helios Desktop lost its connection to node1, node2 and node3 (unreachable) · 08:31:00 · 30 min",
+        "08:32:00 No data. Nothing was recorded: the cluster was not being monitored. · 08:37:00 · 5 min",
+        "08:37:00 node2 was leader, term 4",
     ]
     assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
     assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))
@@ -261,7 +263,7 @@ def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path
     play_seconds(driver, 30, "node3", 6)
     seen = driver.observations
     page = report(record_with_a_hole(tmp_path / "hole.helios", seen[:before], seen[before:until], seen[until:]))
-    assert "08:00:30.0 No data. Nothing was recorded: disk full. · 30 s" in sentences(page)
+    assert "08:00:30 No data. Nothing was recorded: disk full. · 08:01:00 · 30 s" in sentences(page)
     assert lanes(page)[-1].startswith("leader, term 6")
 
 

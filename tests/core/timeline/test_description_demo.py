@@ -110,7 +110,7 @@ def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
     demo.cluster.inject(Stop("node2"))
     demo.run(10)
     (incident,) = demo.state.open_incidents
-    assert demo.state.health.members["node2"].lost_text == "Stopped"
+    assert demo.state.health.members["node2"].lost_text == "Down"
     assert "firewall" not in describe_incident(incident, demo.state, UTC).text
     guess = replace(demo.state, open_incidents=(replace(incident, faults=(replace(incident.main, is_probable=True),)),))
     assert "firewall" in describe_incident(incident, guess, UTC).text

@@ -51,7 +51,9 @@ def count_corrections(observations: Sequence[Observation]) -> int:
         assert not re.search(r"\b(is|are|has|does|work)\b", health.headline)
         blamed = {node for row in faults for node in row.nodes} & state.nodes.keys()
         assert blamed <= {card.node for card in cards if card.is_lost or card.has_problem}
-        assert all(any(card.node in row.nodes for row in rows) for card in cards if card.is_lost or card.has_problem)
+        # A fault ends when the process starts, but the gateway's error is the last message until the first status.
+        marked = [card for card in cards if card.is_lost or (card.has_problem and card.state != "Error")]
+        assert all(any(card.node in row.nodes for row in rows) for card in marked)
         if len(rows) == 1:
             assert all(node in health.headline for node in blamed if node in rows[0].subject)
         if outages:
@@ -60,9 +62,8 @@ def count_corrections(observations: Sequence[Observation]) -> int:
         assert outages or health.writes is not Writes.STOPPED
         lane = next((lead for lead in leads if lead.since_ns <= at_ns < lead.until_ns), None)
         assert health.leader in (None, lane and lane.leader)
-        assert {card.node for card in cards if card.role is Role.LEADER and not card.is_past} == {health.leader} - {
-            None
-        }
+        leaders = {card.node for card in cards if card.role is Role.LEADER and not card.is_past}
+        assert leaders == {card.node for card in cards if card.node == health.leader and card.state != "Error"}
         corrections += bool(faults) and state.health.level is Health.HEALTHY
     return corrections
 

@@ -54,14 +54,14 @@ def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -
             "n2 was down. 31 s",
             "n2 was partitioned. 36 s",
             "n1, the leader, was down. 17 s",
-            "Writes were stopped. n2 was partitioned and n1 was down, so there was no quorum. 16.9 to 19.1 s",
+            "Writes were stopped: there was no quorum without n1 and n2. 16 to 20 s",
             "n1 became leader, term 3 (by this time)",
             "Packets were probably lost on n2. 6 s",
         ]
         assert [row.nodes for row in rows_of(timeline, Query(frozenset())) if row.is_new_leader] == [("n1",)]
         (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
         assert outage.incident is not None
-        assert outage.incident.sentence.startswith("Writes were stopped for 16.9")
+        assert outage.incident.sentence.startswith("Writes were stopped for 16 to 20")
         inside = EventFilter(since_ns=outage.at_ns + 5 * NS, until_ns=outage.at_ns + 6 * NS)
         assert timeline.counts(inside, {RowKind.OUTAGES, RowKind.FAULTS}) == {RowKind.OUTAGES: 1, RowKind.FAULTS: 2}
 
@@ -86,7 +86,7 @@ def test_outage_soon_after_a_healed_partition_has_its_own_row(tmp_path: Path) ->
             (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
             assert partition.text.startswith(f"{second} was partitioned.")
             assert sorted(row.subject for row in stops) == [f"{first} was down.", f"{second} was down."]
-            assert outage.text == f"Writes were stopped. {first} and {second} were down, so there was no quorum."
+            assert outage.text == f"Writes were stopped: there was no quorum without {first} and {second}."
             assert outage.at_ns > partition.until_ns + 25 * NS
             assert outage.until_ns > outage.at_ns + 15 * NS
 
@@ -133,7 +133,7 @@ def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed
     with recorded(begun, tmp_path / "a") as timeline:
         killed = timeline.newest(faults, 2)
     assert [(row.subject, row.is_lasting) for row in live] == [
-        ("Writes are stopped.", True),
+        ("Writes are stopped:", True),
         ("n1, the leader, is probably down.", True),
     ]
     assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed]

@@ -162,7 +162,7 @@ async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost
     window = host.window
     await host.open_recording(REAL / "stops.tar.xz")
     await arrived(window)
-    assert "stopped" in window.panels.header.headline.text
+    assert "were down" in window.panels.header.headline.text
     await until(lambda: len(window.panels.charts.node_lanes) == 3)
     assert window.view.description is not None
     assert window.view.description.title == "cp1, cp2 and cp3 were down"

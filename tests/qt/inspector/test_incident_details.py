@@ -52,10 +52,11 @@ def cluster() -> RealCluster:
     return made
 
 
-async def test_why_does_not_repeat_the_headline(explain: Explain, cluster: RealCluster) -> None:
+async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, cluster: RealCluster) -> None:
     page, health = explain(cluster.fake), cluster.fake.monitor.state.health
-    assert health.headline == "node-2 is probably down"
-    for sentence in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
+    assert page.title == health.headline == "node-2 is probably down"
+    assert page.text.plain_text.startswith("Impact on writes")
+    for sentence in ("One more failure", "Connectivity"):
         assert sentence not in f"{page.title} {page.text.plain_text}"
 
 
@@ -75,7 +76,7 @@ async def test_report_that_a_member_is_stopped_is_quoted_once(explain: Explain) 
     await made.run(12)
     await made.fault(Stop(made.leader))
     await made.run(12)
-    assert explain(made.fake).text.plain_text.count("gateway") == 1
+    assert explain(made.fake).text.plain_text.count("reports that it is down") == 1
 
 
 async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) -> None:
@@ -158,7 +159,7 @@ async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain:
     await made.fault(Partition((leader,)))
     await made.run(25)
     page = explain(made.fake)
-    assert page.title.endswith("The other members elected a new leader.")
+    assert page.title == f"{leader} is partitioned"
     about = [item for item in page.text.accessibleDescription().split(". ") if leader in item]
     assert about
     assert all(item.startswith("No contact between") for item in about)

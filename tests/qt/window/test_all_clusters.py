@@ -39,7 +39,7 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
     assert not window.panels.header.isVisible()
     bank, etcd, prod = (card.summary for card in page.cards.values())
     assert (bank.name, bank.level) == ("bank", Health.DEGRADED)
-    assert "is stopped" in bank.headline.text
+    assert "is down" in bank.headline.text
     assert sum(card.is_lost for card in bank.nodes) == 1
     assert (etcd.name, etcd.level) == ("shop-etcd", Health.UNKNOWN)
     assert (prod.name, prod.headline.text) == ("shop-prod", "Healthy")

@@ -35,7 +35,7 @@ async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
         click(panels.faults)
         click(panels.demo.nodes[first])
         await until(lambda: panels.demo.buttons["stop"].accessibleName().endswith(", on"))
-        await until(lambda: panels.nodes.cards[first].card.state == "Stopped")
+        await until(lambda: panels.nodes.cards[first].card.state == "Down")
         await until(lambda: monitor.state.health.leader not in {None, first})
         click(panels.faults)
         await until(lambda: button.text() == f"Start {first}" and not panels.header.why.isHidden())
@@ -44,7 +44,7 @@ async def test_failover_and_lost_gateway_are_shown(window: MainWindow) -> None:
         await until(lambda: button.text() == "Stop the leader")
         assert panels.header.live.text() == "Live"
 
-    await until(lambda: panels.header.headline.text == "Not connected")
+    await until(lambda: panels.header.headline.text == "Lost the connection to all nodes")
     await until(lambda: panels.header.headline.sentence.startswith("Connection refused"))
     assert Phase.LIVE not in {observer.connection.phase for observer in monitor.state.observers.values()}
     window.close()

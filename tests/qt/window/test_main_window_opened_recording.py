@@ -82,5 +82,5 @@ async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindo
     window.commands["recording.save"].trigger()
     (dialog,) = window.findChildren(SaveDialog)
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
-    assert untils == {"until 2024-01-15 10:31:00 UTC"}
+    assert untils == {"until 2024-01-15 10:31:00 UTC+00:00"}
     dialog.reject()

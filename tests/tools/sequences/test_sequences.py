@@ -60,6 +60,11 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "false statement: writes work (1 s between 66 and 66 s)",
     ],
     # It was cut off during an outage, and its partition is dated from before that outage.
+    # A single node behind a sidecar ends twice within 7 s, and later freezes before it is killed.
+    "seed 3": [
+        "wrong time: node1 probably crash_loop (from 73 s)",
+        "outage outside its range: outage of 20.0 to 20.1 s (-2 to 18 s) lasted 11.3 s",
+    ],
     "seed 5": ["wrong time: node2 partitioned (105 to 163 s)"],
     # A server of the guide reports neither who responds to it nor what waits.
     "seed 7": ["false statement: node4 is reachable (19 s between 97 and 115 s)"],

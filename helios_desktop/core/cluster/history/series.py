@@ -218,7 +218,7 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
     is_last_copy = np.diff(times, append=np.inf) > 0
     times, values = times[is_last_copy], values[is_last_copy]
     lasts_s = times[np.searchsorted(times, [*breaks_s, np.inf]) - 1].tolist()
-    return times, values, breaks_s, {at_s: ends_s[at_s] for at_s in lasts_s if at_s in ends_s}
+    return times, values, breaks_s, {at_s: ends_s[at_s] for at_s in sorted(lasts_s) if at_s in ends_s}
 
 
 class Series:
