@@ -78,7 +78,7 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
     started_s = time.time()
     example.start_again()
     await healthy()
-    await until(lambda: "Writes were stopped." in timeline(window))
+    await until(lambda: "Writes were stopped" in timeline(window))
 
     rows = list(csv.DictReader((await export(window, Format.CSV, tmp_path / "timeline.csv")).splitlines()))
     assert {follower, leader, *majority} == {
