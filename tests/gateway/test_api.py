@@ -208,6 +208,7 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
                 pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("message_type", "data", "sent"),
     [

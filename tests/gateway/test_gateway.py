@@ -111,6 +111,7 @@ async def test_busy_port_is_retried_and_logged_once(
     assert caplog.messages == ["no port for node4: it is in use"]
 
 
+@pytest.mark.slow
 async def test_gateway_stops_without_waiting_for_close_frames() -> None:
     loop = asyncio.get_running_loop()
     async with aiohttp.ClientSession() as http:

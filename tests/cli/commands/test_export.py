@@ -90,6 +90,7 @@ async def test_export_warns_of_gaps_that_its_filter_hides(
     assert f"The export has a gap at {date_time_text(START_NS + NS, None)} (disk full)." in err.getvalue()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("types", "has_status"), [(None, False), (frozenset({"status"}), True)])
 async def test_periodic_messages_are_left_out_unless_asked_for(
     recording: Path, tmp_path: Path, err: io.StringIO, types: frozenset[str] | None, *, has_status: bool

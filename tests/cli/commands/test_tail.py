@@ -35,6 +35,7 @@ async def run(
     return await tail(monitor, TailOptions(for_s=for_s, **options), out=out, err=err, colour=False)
 
 
+@pytest.mark.slow
 async def test_tail_prints_one_line_per_event(out: OutputStream, err: OutputStream) -> None:
     code = await run(monitor_of(phase(Phase.LIVE), STATUS, PONG, "nonsense"), out, err)
     assert code == ExitCode.SUCCESS
@@ -47,6 +48,7 @@ async def test_tail_prints_one_line_per_event(out: OutputStream, err: OutputStre
     assert "node1 is leader in term 5" in err.getvalue()
 
 
+@pytest.mark.slow
 async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: OutputStream, err: OutputStream) -> None:
     later = [tick(START_NS + second * NS) for second in range(1, 40)]
     lost = replace(phase(Phase.BACKOFF, Cause.SERVER_CLOSED), received_ns=START_NS + NS)
@@ -63,6 +65,7 @@ def test_summary_leaves_out_an_outage_that_ended_before_the_command(ended_s: int
     assert ("writes were stopped" in EventCounters(monitor).summary()) is (ended_s > 0)
 
 
+@pytest.mark.slow
 async def test_tail_says_once_that_it_leaves_out_periodic_messages(out: OutputStream, err: OutputStream) -> None:
     monitor = monitor_of(phase(Phase.LIVE), STATUS, PONG, STATUS)
     await run(monitor, out, err, events=EventFilter(hidden_types=PERIODIC_TYPES))
@@ -81,11 +84,13 @@ async def test_tail_json_has_one_object_per_line(out: OutputStream, err: OutputS
     assert any(record.get("derived") for record in records)
 
 
+@pytest.mark.slow
 async def test_raw_tail_prints_messages_unchanged(out: OutputStream, err: OutputStream) -> None:
     await run(monitor_of(phase(Phase.LIVE), STATUS, PONG), out, err, is_raw=True)
     assert out.getvalue() == STATUS + "\n" + PONG
 
 
+@pytest.mark.slow
 async def test_raw_tail_prints_the_responses_of_etcd(out: OutputStream, err: OutputStream) -> None:
     text = '{"header":{"member_id":"1"},"leader":"1","raftTerm":"2","raftIndex":"5","raftAppliedIndex":"5"}'
     response = Observation(OBSERVER, 1, START_NS, Kind.REST, text, "POST /v3/maintenance/status", 200)
@@ -130,6 +135,7 @@ async def test_tail_filters_by_severity_and_hides_periodic_messages(out: OutputS
         assert "  status  " not in shown.getvalue()
 
 
+@pytest.mark.slow
 async def test_unknown_event_type_gets_a_suggestion(out: OutputStream, err: OutputStream) -> None:
     await run(monitor_of(phase(Phase.LIVE), STATUS), out, err, events=EventFilter(types=frozenset({"statechange"})))
     assert "did you mean state_change?" in err.getvalue()
@@ -152,6 +158,7 @@ async def test_tail_exits_if_the_first_connection_fails(
     assert "the reason" in sentence
 
 
+@pytest.mark.slow
 async def test_tail_continues_if_only_one_gateway_fails(out: OutputStream, err: OutputStream) -> None:
     refused = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
     monitor = monitor_of(refused, phase(Phase.LIVE), STATUS, gateways="gw:8080,other:1")
@@ -181,6 +188,7 @@ async def test_tail_fails_if_time_is_over_before_the_first_status(out: OutputStr
     assert await run(monitor_of(phase(Phase.CONNECTING)), out, err, for_s=0.01) == ExitCode.CANNOT_CONNECT
 
 
+@pytest.mark.slow
 async def test_tail_without_status_subscription_needs_no_status(out: OutputStream, err: OutputStream) -> None:
     monitor = monitor_of(phase(Phase.LIVE), PONG, topics=frozenset({Topic.LATENCY}))
     assert await run(monitor, out, err) == ExitCode.SUCCESS

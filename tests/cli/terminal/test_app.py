@@ -89,6 +89,7 @@ class RecordingDemo:
         self.faults.append(fault)
 
 
+@pytest.mark.slow
 async def test_key_of_the_demo_stops_the_leader_and_starts_it_again() -> None:
     monitor, demo = PlayedMonitor(captured("leader_killed", 5)), RecordingDemo()
     leader = monitor.state.health.leader

@@ -38,6 +38,7 @@ def reported(events: tuple[Event, ...]) -> list[Event]:
     return [replace(event, completes=None) for event in events]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
     state = again = ClusterState(now_ns=BEGIN_NS)
@@ -50,6 +51,7 @@ def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
             assert without_completed(again) == without_completed(state)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
     state, book = ClusterState(now_ns=BEGIN_NS), SeriesStore()

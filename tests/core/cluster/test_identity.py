@@ -24,6 +24,7 @@ def doubts(driver: FoldDriver) -> list[str]:
     return [event.type for event in driver.events if event.type in OTHER_CLUSTER]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stray", [("default1",), STAGE])
 @pytest.mark.parametrize("order", ["".join(order) for order in permutations("abc")])
 def test_largest_group_is_the_cluster_whoever_responds_first(order: str, stray: tuple[str, ...]) -> None:

@@ -262,6 +262,7 @@ def test_statuses_that_keep_pace_are_no_news(writes: int) -> None:
         assert standing.after_message(state, state.observers[node], driver.observer(node)).outdated is Outdated.FIGURES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("commits", "applied"), [(2, 1), (1, 0), (2, 0)])
 def test_node_that_applies_its_few_commits_ever_later_is_judged_at_once(commits: int, applied: int) -> None:
     guide = Guide()

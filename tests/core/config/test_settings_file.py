@@ -162,6 +162,7 @@ def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
     assert (settings, mistake.line) == (Settings(), 2)
 
 
+@pytest.mark.slow
 @examples(40)
 @given(st.lists(st.sampled_from(["# mine", "", "  # é ] = [", "[window]", "[recording]"]), max_size=6), CHANGES)
 def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: list[tuple[Setting, Any]]) -> None:
@@ -180,6 +181,7 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
         assert all(line in lines for line in before.replace("\r", "").removesuffix("\n").split("\n"))
 
 
+@pytest.mark.slow
 @given(st.text(alphabet=st.sampled_from(_BAD_SIGNS) | st.characters(codec="utf-8"), max_size=60), CHANGES)
 def test_any_text_is_changed_correctly_or_not_at_all(garbage: str, changes: list[tuple[Setting, Any]]) -> None:
     for text in (garbage, f"[window]\n{garbage}", f"{BY_HAND}\n{garbage}"):

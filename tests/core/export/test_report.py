@@ -61,6 +61,7 @@ def stopped(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     return record(tmp_path_factory.mktemp("stopped") / "stopped.helios", seen)
 
 
+@pytest.mark.slow
 def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert headings(page) == SECTIONS + APPENDIX
@@ -149,6 +150,7 @@ def test_report_lists_the_rows_of_the_timeline(stopped: Path) -> None:
     assert [event.all("bdi")[2].text for event in events] == [" ".join(row.text.split()) for row in rows]
 
 
+@pytest.mark.slow
 def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     page = report(record(tmp_path / "etcd.helios", list(etcd_observations("slow_disk_of_leader"))))
     assert "gateway" not in page.text.lower()
@@ -354,6 +356,7 @@ def test_progress_rises_to_one(stopped: Path) -> None:
     assert (shares[0] < 0.5, shares[-1]) == (True, 1.0)
 
 
+@pytest.mark.slow
 def test_read_and_write_errors_name_the_cause(stopped: Path, tmp_path: Path) -> None:
     nowhere = tmp_path / "none" / "report.html"
     with pytest.raises(ExportError, match="folder does not exist"):

@@ -62,6 +62,7 @@ def test_calm_etcd_has_the_worst_value_of_each_measurement_beside_its_limit(tmp_
     assert "“Certificate expires”" in unchecked
 
 
+@pytest.mark.slow
 def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> None:
     page = report(record(tmp_path / "idle.helios", beat(three_live(), 20, writes=False).observations))
     assert findings(page)["Writes"] == "No write was seen, so it is unknown whether writes worked."

@@ -85,6 +85,7 @@ def test_export(night: Path, file_format: Format) -> None:
     assert_is_expected(path)
 
 
+@pytest.mark.slow
 def test_report(night: Path) -> None:
     report(night, zone=ZONE, since_ns=RANGE.since_ns, until_ns=RANGE.until_ns)
     assert_is_expected(night.with_suffix(".html"))

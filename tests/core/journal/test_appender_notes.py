@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.journal.appender import JournalAppender, add_note
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
@@ -29,6 +31,7 @@ async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> No
         assert reader.notes() == [kept, changed]
 
 
+@pytest.mark.slow
 async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     ours, theirs = new_note("ours", START_NS, START_NS), new_note("theirs", START_NS + NS, START_NS + NS)

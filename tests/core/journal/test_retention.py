@@ -62,6 +62,7 @@ def test_retention_by_age_follows_a_corrected_clock(journal: JournalWithLimits) 
     assert journal.seqs() == before[SEGMENT:]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("days", [30, -30])
 @pytest.mark.parametrize("is_wrong_at_start", [True, False])
 @pytest.mark.parametrize("is_corrected_by_restart", [True, False])
@@ -201,6 +202,7 @@ def test_each_retention_step_deletes_one_segment(journal: JournalWithLimits) -> 
     assert journal.seqs() == [journal.writer.last_seq]
 
 
+@pytest.mark.slow
 def test_oldest_data_is_deleted_if_the_file_is_too_large(journal: JournalWithLimits) -> None:
     journal.write_segments(80)
     pages = (

@@ -65,6 +65,7 @@ def test_documented_application_id_and_version_are_correct(recording: Path) -> N
         assert connection.execute("PRAGMA user_version").fetchone() == (VERSION,)
 
 
+@pytest.mark.slow
 def test_each_key_of_meta_and_manifest_is_documented(recording: Path) -> None:
     with closing(sqlite3.connect(recording)) as connection:
         keys = {key for (key,) in connection.execute("SELECT key FROM meta")}

@@ -74,6 +74,7 @@ async def test_retention_limits_apply_to_the_journal(tmp_path: Path) -> None:
         await stop(task)
 
 
+@pytest.mark.slow
 async def test_each_demo_cluster_has_a_journal_of_its_own(tmp_path: Path) -> None:
     async with embedded_gateway(seed=6) as first, embedded_gateway(seed=7) as other:
         starts = [start(replace(config_of(gateway), saved_id=""), tmp_path, []) for gateway in (first, other)]

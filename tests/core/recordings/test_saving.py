@@ -179,6 +179,7 @@ def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) 
             assert state_after(less.path, seq) == state_after(direct.path, seq)
 
 
+@pytest.mark.slow
 def test_trimmed_recording_has_the_notes_and_gaps_of_its_range(journal: Path, tmp_path: Path) -> None:
     save(journal, tmp_path / "early.helios", CREATED_NS, until_ns=BEGIN_NS + 3 * NS)
     save(journal, tmp_path / "late.helios", CREATED_NS, since_ns=SECOND_LIFE[40].received_ns)

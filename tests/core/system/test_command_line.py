@@ -25,6 +25,7 @@ class _FullDisk(io.BytesIO):
             raise OSError(errno.ENOSPC, "No space left on device")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "completion"),
     [

@@ -213,6 +213,7 @@ def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(na
     ) * NS
 
 
+@pytest.mark.slow
 def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
     (description,) = recorded_descriptions("crash-loop")
     assert description.incident.main.detail == "7 restarts"

@@ -15,6 +15,7 @@ pytestmark = pytest.mark.usefixtures("short_periods")
 CLOSED = "http://127.0.0.1:1"
 
 
+@pytest.mark.slow
 async def test_url_that_leads_to_the_member_is_chosen() -> None:
     first = FakeMember()
     async with FakeMember(number=2).serving() as second, FakeMember(number=7).serving() as stranger:

@@ -123,6 +123,7 @@ def test_promoted_learner_votes_although_an_older_member_list_was_read_later() -
     assert [event.body for event in cluster.events if event.type == "peer_change"] == [PeerChange("b", "promoted")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text", ["", "null", "[]", "{}", '{"took_ms":-1,"response":{}}', '{"header":{"member_id":"1"}']
 )

@@ -46,6 +46,7 @@ async def test_attack_is_ended_by_a_limit(attack: str) -> None:
     assert raised.value.failure.cause is not Cause.TIMEOUT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("attack", ["gzip bomb", "endless metrics"])
 async def test_response_size_is_limited_before_and_after_inflating(attack: str) -> None:
     async with scraper_of(ON_METRICS[attack]) as scraper:

@@ -34,6 +34,7 @@ async def time_out(*_arguments: Any) -> Any:
     raise CallError(Failure(Cause.TIMEOUT))
 
 
+@pytest.mark.slow
 async def test_only_status_and_member_list_are_called() -> None:
     member = FakeMember(status_of(2), GRPCError(Status.INTERNAL, "broken"), status_of(1), status_of(0))
     async with watching(member, ROOT) as watched:
@@ -94,6 +95,7 @@ async def test_data_hash_is_read_only_if_asked_for_and_needs_no_second_login() -
     assert member.count(Call.LOGIN) == 1
 
 
+@pytest.mark.slow
 async def test_login_happens_once_and_only_if_the_member_requires_it() -> None:
     member = FakeMember()
     member.has_users = True

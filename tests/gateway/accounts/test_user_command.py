@@ -268,6 +268,7 @@ def test_without_a_terminal_no_password_is_asked(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 @posix_processes
 def test_password_is_not_echoed_on_a_terminal(tmp_path: Path) -> None:
     import pty  # noqa: PLC0415 - not on Windows

@@ -201,6 +201,7 @@ def test_tls_before_1_2_is_rejected(certificates: Certificates) -> None:
     assert certificates.context.minimum_version is ssl.TLSVersion.TLSv1_2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"], ids=["without a name", "with a name"])
 async def test_renewed_certificate_keeps_open_sockets(
     secure: Secure, authority: Authority, certificates: Certificates, host: str
@@ -283,6 +284,7 @@ def test_invalid_certificate_is_one_sentence(authority: Authority, tmp_path: Pat
         assert "\n" not in str(refused.value)
 
 
+@pytest.mark.slow
 @posix_files
 @pytest.mark.parametrize(
     ("mode", "uid", "euid", "chmod"),

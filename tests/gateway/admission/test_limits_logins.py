@@ -48,6 +48,7 @@ async def test_correct_password_after_the_wait_resets_the_backoff() -> None:
         assert (await log_in(served, "admin", "admin123"))[0] == 200
 
 
+@pytest.mark.slow
 async def test_strangers_cannot_lock_a_user_out_after_a_restart(tmp_path: Path) -> None:
     database = AccountDatabase(tmp_path / "accounts.sqlite")
     passwords = Passwords(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))

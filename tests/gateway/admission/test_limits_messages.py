@@ -93,6 +93,7 @@ async def test_subscription_rate_limit_keeps_the_last_subscription(caplog: pytes
     assert logged(caplog, "subscriptions per second") == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("topic", TOPICS)
 @pytest.mark.parametrize("value", ["yes", 1, 1.5, None, [], {}, [True]])
 async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, topic: str, value: Any) -> None:
@@ -108,6 +109,7 @@ async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, top
         assert served.gateway.metrics.abused["malformed"] == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "frame",
     [

@@ -104,6 +104,7 @@ async def test_recovered_client_gets_the_number_of_dropped_messages() -> None:
     await check_that_it_goes_on()
 
 
+@pytest.mark.slow
 async def test_unsent_data_is_counted_with_tls() -> None:
     tls, trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), ssl.create_default_context()
     authority = trustme.CA()

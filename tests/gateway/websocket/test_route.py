@@ -104,6 +104,7 @@ async def test_status_latency_and_uptime_are_sent_periodically() -> None:
                 await next_of(ws, message_type)
 
 
+@pytest.mark.slow
 async def test_prev_names_the_previous_message() -> None:
     async with serving(limits=QUICK, speed=50.0) as served, await served.open() as ws:
         messages = [await ws.receive_json(timeout=60) for _ in range(20)]

@@ -216,6 +216,7 @@ async def test_a_real_gateway_is_ready_and_shows_its_members(
         assert driver.failures == []
 
 
+@pytest.mark.slow
 async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
     qapp: QApplication, host: FakeHost
 ) -> None:

@@ -83,6 +83,7 @@ async def test_required_fields_give_a_configuration(asked: Asked) -> None:
     assert asked.host.saved_clusters.list() == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("address", "words"),
     [

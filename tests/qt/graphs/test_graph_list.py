@@ -205,6 +205,7 @@ def listed(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> GraphList:
     return made
 
 
+@pytest.mark.slow
 def test_list_is_used_by_keyboard_and_dims_old_values(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
     report(live, 3)
     drawn(panel)
@@ -236,6 +237,7 @@ def test_list_is_used_by_keyboard_and_dims_old_values(listed: GraphList, panel: 
     assert listed.viewport().rect().contains(listed.visualRect(listed.currentIndex()).center())
 
 
+@pytest.mark.slow
 def test_sparkline_rises_within_its_cell(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
     for value in [-10] * 8 + [10] * 4:
         live.frame("node1", "custom_metrics", {"balance": {"type": "gauge", "value": value}})
@@ -251,6 +253,7 @@ def test_sparkline_rises_within_its_cell(listed: GraphList, panel: GraphsPanel, 
         assert min(inked) == pytest.approx(height, abs=1)
 
 
+@pytest.mark.slow
 def test_listed_values_follow_the_selected_time(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
     report(live, 3)
     panel.range.select(START_S, START_S + 20)
@@ -265,6 +268,7 @@ def test_listed_values_follow_the_selected_time(listed: GraphList, panel: Graphs
         assert model.index(1, 2).data() == str(27 * second)
 
 
+@pytest.mark.slow
 def test_sparklines_give_way_before_the_longest_name_is_cut(
     listed: GraphList, panel: GraphsPanel, live: FakeCluster
 ) -> None:

@@ -20,6 +20,7 @@ def entries(menu: QComboBox) -> list[str]:
     return [menu.itemText(at) for at in range(menu.count())]
 
 
+@pytest.mark.slow
 def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
     assert drawn(panel).labels.rpc_menu.isHidden()
@@ -99,6 +100,7 @@ def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -
         assert max(value for _at_s, _name, value in samples(panel)) == peak
 
 
+@pytest.mark.slow
 def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel, live: FakeCluster) -> None:
     for count in range(1, 9):
         go_on(live, 1)
@@ -120,6 +122,7 @@ def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, sett
     assert made.shown.keys == ["lag", "latency"]
 
 
+@pytest.mark.slow
 def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
     panel: GraphsPanel, live: FakeCluster
 ) -> None:
@@ -143,6 +146,7 @@ def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
     assert graph(panel).axis.top >= 900
 
 
+@pytest.mark.slow
 def test_latency_to_all_peers_has_the_colour_of_the_leader_of_its_time(panel: GraphsPanel, live: FakeCluster) -> None:
     def colours() -> dict[str, str]:
         return {shown.line.name: panel.drawn[0].pen_of(shown.line)[0].name() for shown in graph(panel).lines}

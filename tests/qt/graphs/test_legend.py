@@ -62,6 +62,7 @@ def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: Graphs
     assert table.viewport().rect().contains(table.visualRect(table.model().index(10, 0)))
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("spike")
 def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> None:
     user.click(panel, place(panel, START_S + 35.3))

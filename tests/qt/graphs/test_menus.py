@@ -59,6 +59,7 @@ def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -
         assert not panel.findChildren(QMenu)
 
 
+@pytest.mark.slow
 async def test_first_graph_is_copied_unless_another_is_pointed_at(panel: GraphsPanel, actions: GraphActions) -> None:
     commands, clipboard = {action.title: action for action in actions.create_actions()}, QApplication.clipboard()
     assert list(commands)[:2] == ["Latency", "Commits"]
@@ -105,6 +106,7 @@ def test_scale_is_chosen_in_the_menu(panel: GraphsPanel, live: FakeCluster, acti
         run(live, 1, p99_ms=900)
 
 
+@pytest.mark.slow
 def test_own_threshold_belongs_to_its_cluster(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     show(panel.view, live.monitor)

@@ -23,6 +23,7 @@ def _shown(panel: GraphsPanel, live: FakeCluster) -> None:
     drawn(panel)
 
 
+@pytest.mark.slow
 def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) -> None:
     panel.toggle_node_lanes()
     panel.set_heights(2, 100)
@@ -80,6 +81,7 @@ def test_time_at_the_pointer_replaces_the_pinned_time_that_it_would_cut(panel: G
     assert [text for _place, text, *_ in panel.flags] == ["22:13:42"]
 
 
+@pytest.mark.slow
 def test_long_labels_of_the_axis_have_room(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 2, p99_ms=2_000)
     panel.redraw()
@@ -95,6 +97,7 @@ def test_plot_has_room_beside_the_side_panel(panel: GraphsPanel) -> None:
     assert [row[0] for row in legend(panel)[1:]] == ["node1", "node2", "node3"]
 
 
+@pytest.mark.slow
 def test_drag_is_shaded_while_it_lasts_and_ends_at_the_edge(panel: GraphsPanel) -> None:
     (shade,) = (item for item in stack(panel).box.allChildren() if isinstance(item, pg.LinearRegionItem))
     window, outside = panel.windowHandle(), QPoint(5, 80)
@@ -106,6 +109,7 @@ def test_drag_is_shaded_while_it_lasts_and_ends_at_the_edge(panel: GraphsPanel) 
     assert (shade.isVisible(), panel.pointed_ns) == (False, None)
 
 
+@pytest.mark.slow
 def test_lines_mark_the_samples_at_the_pointer_and_at_the_click(panel: GraphsPanel) -> None:
     def lines() -> dict[float, QColor]:
         items = (item for item in stack(panel).box.allChildren() if item.isVisible())
@@ -143,6 +147,7 @@ def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, liv
     assert tip(panel, QPoint(20, 5)) == ""
 
 
+@pytest.mark.slow
 def test_tool_tip_names_a_fault_for_as_long_as_it_lasts(panel: GraphsPanel) -> None:
     panel.show_rows((), [fault_row("stopped", 10, 15), fault_row("frozen", 30, None)])
     on_lane = [tip(panel, place(panel, START_S + second, y=30)) for second in (8, 12, 17, 39)]

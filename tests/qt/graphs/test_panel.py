@@ -97,6 +97,7 @@ def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, fa
     assert graph(panel, "commit_rate").placeholder == "No data"
 
 
+@pytest.mark.slow
 def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster
 ) -> None:
@@ -195,6 +196,7 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel.close_files()
 
 
+@pytest.mark.slow
 def test_open_follower_keeps_the_graphs_and_has_only_its_lines(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 20)
     show(panel.view, live.monitor)
@@ -230,6 +232,7 @@ def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings,
     assert [graph.definition.key for graph in made.graphs] == ["latency", "commit_rate"]
 
 
+@pytest.mark.slow
 def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for second in range(4):
         go_on(live, 5)
@@ -285,6 +288,7 @@ async def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     box.close()
 
 
+@pytest.mark.slow
 async def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 3)
     show(panel.view, live.monitor)
@@ -295,6 +299,7 @@ async def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: FakeClus
     assert "only extremes" in QGuiApplication.clipboard().text().splitlines()[0]
 
 
+@pytest.mark.slow
 async def test_graph_is_copied_as_data_and_as_picture(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:

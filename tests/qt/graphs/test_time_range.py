@@ -84,6 +84,7 @@ def test_no_lowest_value_is_claimed_for_a_time_without_data(
     assert commits.reading.detail.endswith("s without data")
 
 
+@pytest.mark.slow
 def test_drag_selects_a_time_range_and_double_click_resets_it(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, qtbot: QtBot
 ) -> None:
@@ -98,6 +99,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert panel.range.selected is None
 
 
+@pytest.mark.slow
 def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
@@ -120,6 +122,7 @@ def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContex
     assert panel.range.selected is None
 
 
+@pytest.mark.slow
 def test_range_button_shows_and_changes_the_range(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, settings: QSettings, qtbot: QtBot
 ) -> None:
@@ -149,6 +152,7 @@ def test_range_button_shows_and_changes_the_range(
     assert button.text() == "13 Nov 22:13 \N{EN DASH} 14 Nov 22:13"
 
 
+@pytest.mark.slow
 def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 50)
     show(view, live.monitor)

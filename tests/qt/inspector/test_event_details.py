@@ -77,6 +77,7 @@ async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> No
     assert f"; {made.leader} took over" in page.title
 
 
+@pytest.mark.slow
 async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: FakeCluster) -> None:
     select_event(page._view, numbers_of(recorded, "leader_lost")[0])
     await until(lambda: "Loading…" not in text_of(page))
@@ -84,6 +85,7 @@ async def test_event_is_explained_with_where_to_look(page: EventDetails, recorde
     assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
 
 
+@pytest.mark.slow
 async def test_related_event_is_one_click_away(page: EventDetails, recorded: FakeCluster) -> None:
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
     select_event(page._view, lost)

@@ -197,6 +197,7 @@ def test_a_table_gets_names_with_a_value_each() -> None:
     assert chosen[-1] == {}
 
 
+@pytest.mark.slow
 async def test_send_a_test_shows_a_result_per_target(qapp: QApplication, live: LiveSettings) -> None:
     failures: list[BaseException] = []
     test = AlertTest(live, Tasks(failures.append))

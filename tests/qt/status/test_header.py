@@ -171,6 +171,7 @@ class PaintedRegion(QObject):
         return False
 
 
+@pytest.mark.slow
 async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     header: Header, view: ViewContext, tmp_path: Path
 ) -> None:

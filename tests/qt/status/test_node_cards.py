@@ -149,6 +149,7 @@ def texts_on(card: NodeCard) -> list[str]:
     return [label.text() for label in labels]
 
 
+@pytest.mark.slow
 def test_cards_leave_out_what_does_not_fit_and_go_with_their_nodes(
     nodes: NodeCards, view: ViewContext, live: FakeCluster
 ) -> None:

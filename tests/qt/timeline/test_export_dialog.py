@@ -175,6 +175,7 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
     assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 6
 
 
+@pytest.mark.slow
 async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
     dialog = dialog_of(qtbot, replay, Query(filter=parse_filter("type:leader_change")))
     user.click(dialog.formats.buttons[Format.EVENTS])

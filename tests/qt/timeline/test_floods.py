@@ -63,6 +63,7 @@ def test_each_page_has_whole_groups(
     assert [group.row for group in pages[-1].groups] == [row for row, _rows in expected]
 
 
+@pytest.mark.slow
 def test_flood_is_counted_without_reading_it(timeline: Timeline) -> None:
     with patch.object(index, "event_row", wraps=event_row) as read:
         page = Pager(timeline, Query(frozenset({RowKind.ERRORS})), UTC, Page()).newest()

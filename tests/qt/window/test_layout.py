@@ -81,6 +81,7 @@ async def test_node10_comes_after_node9(qapp: QApplication) -> None:
         assert [card.card.node for card in cards] == names
 
 
+@pytest.mark.slow
 async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     live: FakeCluster, hidden_window: MainWindow
 ) -> None:
@@ -131,6 +132,7 @@ async def test_list_of_graphs_has_room_only_with_metrics_and_gives_way(watching:
     assert panels.graph_list.height() <= panels.height() / 3
 
 
+@pytest.mark.slow
 async def test_timeline_has_its_ten_rows_in_a_tall_window(watching: MainWindow) -> None:
     watching.resize(1_280, 1_080)
     for _level in range(4):  # of nested layouts

@@ -64,6 +64,7 @@ async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host
     await until(lambda: host.demos == 1)
 
 
+@pytest.mark.slow
 async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -82,6 +83,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     assert await host.secrets.get("p1", "password") == "pw"
 
 
+@pytest.mark.slow
 async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow, host: FakeHost) -> None:
     gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
     host.saved_clusters.save(SavedCluster(id="p1", name="R&D", addresses=gateways, environment="PROD"))
@@ -113,6 +115,7 @@ async def test_saved_password_is_used_without_asking(window: MainWindow, host: F
     assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
 
 
+@pytest.mark.slow
 async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
@@ -234,6 +237,7 @@ async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live:
     assert watching.panels.header.live.text() == "Connecting"
 
 
+@pytest.mark.slow
 async def test_the_demo_panel_is_there_for_our_own_gateway_only(
     watching: MainWindow, live: FakeCluster, host: FakeHost, demo: FakeDemo
 ) -> None:
@@ -313,6 +317,7 @@ async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow
     assert header.live.grab().toImage().pixelColor(4, header.live.height() // 2) == watching.view.theme.critical_fill
 
 
+@pytest.mark.slow
 async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow) -> None:
     card = watching.panels.nodes.cards["node2"]
     card.setFocus()
@@ -321,6 +326,7 @@ async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWin
     assert watching.view.is_present
 
 
+@pytest.mark.slow
 async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> None:
     header = watching.panels.header
     click(header.pause)
@@ -369,6 +375,7 @@ async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host:
     assert "UTC+" not in paused.toolTip()
 
 
+@pytest.mark.slow
 async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
     window: MainWindow, host: FakeHost, live: FakeCluster
 ) -> None:
@@ -462,6 +469,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     assert "node.node2" in settings.value("palette/recent")
 
 
+@pytest.mark.slow
 async def test_ctrl_slash_shows_the_shortcuts(window: MainWindow) -> None:
     QTest.keyClicks(window, "/", Qt.KeyboardModifier.ControlModifier)
     (sheet,) = window.findChildren(ShortcutsDialog)
@@ -557,6 +565,7 @@ async def test_settings_offer_a_cluster_that_was_saved_since_they_were_open(wind
     assert dialog.findChildren(AlertTest)[0].isVisible()
 
 
+@pytest.mark.slow
 async def test_without_a_keyring_only_the_password_is_asked_for(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     report_saved_clusters(host)

@@ -19,6 +19,7 @@ def released() -> Iterator[threading.Event]:
     event.set()
 
 
+@pytest.mark.slow
 async def test_dns_lookups_that_hang_delay_no_other_name_and_are_not_repeated(
     released: threading.Event, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -243,6 +243,7 @@ async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> Non
             assert monitor.state.health.leader != leader
 
 
+@pytest.mark.slow
 async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
     observed: Observed, monkeypatch: pytest.MonkeyPatch
 ) -> None:

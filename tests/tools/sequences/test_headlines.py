@@ -37,6 +37,7 @@ def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name:
     assert [(fault.cause, fault.node) for fault in history.faults] == [("stopped", off.node)]
 
 
+@pytest.mark.slow
 def test_real_delay_is_slow_replication_with_its_true_round_trip() -> None:
     truth, _rows, history = replayed("go-delay-follower")
     (fault,), (incident,) = history.faults, history.incidents
@@ -60,6 +61,7 @@ def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
     assert not any("follows it" in row.text for row in before_freeze)
 
 
+@pytest.mark.slow
 def test_outage_through_a_follower_has_an_incident() -> None:
     truth, _rows, history = replayed("go-116")
     outage = max(truth.outages, key=lambda outage: outage.length_s)
@@ -127,6 +129,7 @@ def test_writes_do_not_work_beside_a_lost_majority() -> None:
     assert {row.writes for row in rows if list(row.members.values()).count("unreachable") == 2} == {"unknown"}
 
 
+@pytest.mark.slow
 def test_full_database_is_one_critical_alert() -> None:
     _truth, _rows, history = replayed("etcd-quota-exceeded-and-repaired")
     assert len({news.key for news in history.sent() if news.level == "critical"}) == 1

@@ -123,6 +123,7 @@ def test_member_that_was_just_added_again_is_not_unreachable() -> None:
     assert viewed(driver).health.members["node3"].reachability is Reachability.UNKNOWN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["learner-by-snapshot", "replace-member"])
 def test_role_history_follows_a_member_that_gets_its_name(name: str) -> None:
     observations = read_run(RECORDINGS / f"{name}{SUFFIX}").product

@@ -54,6 +54,7 @@ def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent(
     assert (seconds(outage)["earliest"], seconds(outage)["latest"]) == (45, 50)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("down", [THREE[1:], THREE])
 def test_each_restart_of_a_majority_proves_an_outage_of_its_own(down: tuple[str, ...]) -> None:
     cluster = running_for_a_day(writes=0)
@@ -102,6 +103,7 @@ def test_restarts_while_the_monitor_was_cut_off_prove_no_outage(uptime_after_s: 
     assert not cluster.state.outages
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [THREE[:1], THREE, FIVE])
 def test_cluster_that_refused_connections_had_an_outage_although_the_monitor_retried_late(
     nodes: tuple[str, ...],

@@ -363,6 +363,7 @@ def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_
     assert {(health.level, health.writes) for health in cluster.run(20)} == {(Health.HEALTHY, Writes.IDLE)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("counts", "quiet_s", "writes"),
     [
@@ -554,6 +555,7 @@ def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any
     assert not cluster.alerts()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spelling", SPELLINGS)
 def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
     cluster = Plain(spell=SPELLINGS[spelling])

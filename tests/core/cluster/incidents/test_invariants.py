@@ -109,6 +109,7 @@ def test_death_of_a_member_with_a_slow_disk_is_announced() -> None:
     assert cluster.hold(20, "stopped b") == []  # only the cause has become clearer
 
 
+@pytest.mark.slow
 def test_brief_slowness_is_never_announced_however_often_it_comes() -> None:
     cluster = Findings()
     for _hiccup in range(20):

@@ -44,6 +44,7 @@ async def test_session_observes_all_frames_and_connection_changes() -> None:
     assert {seen.epoch for seen in watcher.seen if seen.kind is not Kind.CONNECTION} == {1}
 
 
+@pytest.mark.slow
 async def test_bytes_of_an_incomplete_message_show_that_the_link_is_slow() -> None:
     async def trickle(ws: web.WebSocketResponse, request: web.Request) -> None:
         await ws.send_str(STATUS)

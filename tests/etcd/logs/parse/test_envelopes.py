@@ -196,6 +196,7 @@ def test_envelope_merging_and_other_programs_do_not_change_the_answer(form: str,
         assert list(map(answer, read_history(files))) == [answer(whole_history(case))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_text_format_of_3_4_keeps_its_messages_in_every_envelope(form: str) -> None:
     lines = [line.decode().strip() for line in real_lines("one-way-cut-3.4")["n1.log"]]
@@ -230,6 +231,7 @@ def test_panic_under_another_heading_is_not_etcds(heading: str) -> None:
     assert [line.msg for line in parsed(written(LEADER), heading, "panic: no database").lines] == [LEADER]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_damaged_envelope_raises_nothing(form: str) -> None:
     rng, whole = random.Random(1), FORMS[form](merged(CASES[0])[-3:])

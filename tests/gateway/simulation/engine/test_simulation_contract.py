@@ -70,12 +70,14 @@ def run_scenario(seed: int, tick_s: float) -> tuple[list[SimulationEvent], list[
     return events, [simulation.view(node) for node in simulation.members()]
 
 
+@pytest.mark.slow
 def test_same_seed_and_faults_give_identical_events() -> None:
     first, second = run_scenario(17, 0.5), run_scenario(17, 0.5)
     assert msgspec.json.encode(first) == msgspec.json.encode(second)
     assert msgspec.json.encode(run_scenario(18, 0.5)) != msgspec.json.encode(first)
 
 
+@pytest.mark.slow
 def test_events_do_not_depend_on_the_step_size() -> None:
     assert msgspec.json.encode(run_scenario(17, 0.01)) == msgspec.json.encode(run_scenario(17, 1.0))
 
