@@ -8,6 +8,7 @@ from typing import Final
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
+from helios_desktop.core.model.formatting import two_digits
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from tests.tools.benchmarks.results import Results, load
 from tests.tools.benchmarks.words import COLUMNS, amount, cells, narrowest, verdict
@@ -53,6 +54,7 @@ EXPECTED: Final = {
     "a bad week: the slowest range": "Any time range is drawn within {}.",
     "a bad week: the slowest word": "A search takes up to {}.",
     "idle, with the bad night in view": "Left alone, the window needs {}.",
+    "a window on three clusters: most memory": "With three calm clusters, its memory levels off at up to {}.",
 }
 METHODS: Final = {
     "fan-out": "Processor time of the server per delivery, one message at a time. The peer is a loop of `send_str`.",
@@ -129,7 +131,7 @@ def _expected(results: Results) -> Iterator[str]:
     figures = {figure.measure: figure for result in results.values() for figure in result.figures}
     for measure, sentence in EXPECTED.items():
         if measure in figures:
-            yield f"- {sentence.format(f'{figures[measure].value:.2g} {figures[measure].unit}')}"
+            yield f"- {sentence.format(f'{two_digits(figures[measure].value):g} {figures[measure].unit}')}"
 
 
 def _missing(results: Results) -> Iterator[str]:
