@@ -10,10 +10,13 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
 from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind
+from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
+from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.timeline.periods import outage, period
 from tests.support.fold_driver import FoldDriver, three_live
 from tests.support.timelines import followed, recorded, rows_of
@@ -161,3 +164,22 @@ def test_outages_and_new_leaders_are_the_last_rows_to_be_dropped() -> None:
     won = Row(key="won", at_ns=800 * NS, kind=RowKind.ELECTIONS, type="leader_change", subject="a", is_new_leader=True)
     kept = most_important(group_repeats([*lesser, won, outage(900, 950)], UTC), 2)
     assert [group.row.type for group in kept] == ["leader_change", "outage"]
+
+
+def test_election_with_status_off_gets_no_second_row_when_statuses_return() -> None:
+    driver = three_live()
+
+    def subscribe(topics: frozenset[Topic]) -> None:
+        for node in driver.state.observers:
+            driver.text(node, subscribe_frame(topics), Kind.SENT)
+
+    subscribe(ALL_TOPICS - {Topic.STATUS})
+    driver.wait(30)
+    driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
+    driver.wait(60)
+    subscribe(ALL_TOPICS)
+    for _period in range(3):
+        driver.beat("node2", 2)
+        driver.wait(5)
+    assert driver.state.health.leader == "node2"
+    assert [row.nodes for row in rows_of(followed(driver.observations)) if row.is_election] == [("node2",)]
