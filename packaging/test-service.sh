@@ -59,7 +59,7 @@ for program in /usr/bin/helios-desktop helios-desktop-cli/helios-desktop; do
     [ -e $program ] || continue
     $program check etcd --watch 1
     $program check ssh://localhost --watch 1
-    $program incidents etcd.log.gz | grep -E 'stopped|restarted'
+    $program incidents etcd.log.gz | grep -E 'down|stopped|restarted'
     $program report etcd.log.gz --out report.html
     # The terminal view, until it shows the leader.
     : >screen

@@ -138,8 +138,10 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
         old.pop("recent_incidents", None)  # incidents are no longer reopened
         for finding in old["health"]["findings"]:
             finding.pop("phrases", None)  # titles are now made from faults
-        flags = [(outage.pop("is_proved"), outage.pop("is_probable", False)) for outage in old["outages"]]
-        assert [(outage.is_proved, outage.is_probable) for outage in restore(stored).outages] == flags
+        for before, outage in zip(old["outages"], restore(stored).outages, strict=True):
+            if "is_proved" in before:  # two flags have become `certainty`
+                flags = before.pop("is_proved"), before.pop("is_probable", False)
+                assert (outage.is_proved, outage.is_probable) == flags
         incidents = [(item["subject"], item.get("opened_ns") or item["since_ns"]) for item in old.pop("open_incidents")]
         assert [incident.key for incident in restore(stored).open_incidents] == incidents
         assert leaves(old) <= leaves(new)

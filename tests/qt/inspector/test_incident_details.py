@@ -1,5 +1,6 @@
 """*Why?* explains the health of the cluster: the cause, what to do, which nodes are connected, and the evidence."""
 
+import re
 from collections.abc import Callable
 
 import pytest
@@ -83,7 +84,7 @@ async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) ->
     page = explain(cluster.fake)
     text = page.text.plain_text
     assert "Start node-2." in text
-    assert "Find out whether its process or its machine ended, around 08:00:2" in text
+    assert re.search(r"Find out whether the process or the machine of node-2 .*ended, around 08:00:2", text)
 
 
 async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(
