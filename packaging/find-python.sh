@@ -2,7 +2,7 @@
 # Prints the oldest Python on PATH that belongs to one of the given versions (by default, to a supported one) and can
 # create virtual environments. Prints nothing if there is none.
 set -eu
-[ $# -gt 0 ] || set -- 3.11 3.12 3.13 3.14
+[ $# -gt 0 ] || set -- 3.11 3.12 3.13 3.14 3.15
 IFS=:
 for folder in $PATH; do
     for python in "$folder"/python3 "$folder"/python3.??; do

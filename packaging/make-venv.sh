@@ -16,15 +16,15 @@ lock=${3:-requirements.lock}
 
 fail() { echo "$1" >&2; exit 1; }
 
-# 3.11 to 3.14: the first that is there, PYTHON first.
+# 3.11 to 3.15: the first that is there, PYTHON first.
 python=
-for candidate in "${PYTHON:-python3}" python3.14 python3.13 python3.12 python3.11; do
-    if "$candidate" -c 'import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 15))' 2>/dev/null; then
+for candidate in "${PYTHON:-python3}" python3.15 python3.14 python3.13 python3.12 python3.11; do
+    if "$candidate" -c 'import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 16))' 2>/dev/null; then
         python=$candidate
         break
     fi
 done
-[ -n "$python" ] || fail "Helios Desktop needs Python 3.11 to 3.14; found $("${PYTHON:-python3}" --version 2>&1 | head -n 1). Install one of these, or specify its path: make PYTHON=/path/to/python3.14"
+[ -n "$python" ] || fail "Helios Desktop needs Python 3.11 to 3.15; found $("${PYTHON:-python3}" --version 2>&1 | head -n 1). Install one of these, or specify its path: make PYTHON=/path/to/python3.15"
 
 : >"$log"
 qt=$(PYTHONPATH=packaging "$python" -m helios_packaging.system_check "$purpose")

@@ -14,11 +14,20 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import Context
+from functools import partial
 from types import TracebackType
 from typing import Any, Final
 
 import qasync
-from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject, QTimer, qInstallMessageHandler
+from PySide6.QtCore import (
+    QAbstractEventDispatcher,
+    QCoreApplication,
+    QEvent,
+    QEventLoop,
+    QObject,
+    QTimer,
+    qInstallMessageHandler,
+)
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.system.lookups import isolate_lookups
@@ -113,7 +122,7 @@ async def first_paint(widget: QWidget, within_s: float = 1.0) -> None:
     watcher.deleteLater()
 
 
-def _process_events_until(app: QApplication, is_done: Callable[[], bool]) -> None:
+def _process_events_until(app: QCoreApplication, is_done: Callable[[], bool]) -> None:
     """Keep processing events although Qt is quitting."""
     while not is_done():
         qInstallMessageHandler(lambda *_message: None)  # without a display, Qt would repeat its message at each step
@@ -126,7 +135,7 @@ class _Application:
     If the X server exits, Qt stops its event loop. This one continues, so that `main` can still finish its files.
     """
 
-    def __init__(self, app: QApplication) -> None:
+    def __init__(self, app: QCoreApplication) -> None:
         self._app = app
         self._is_stopped = False
 
@@ -226,8 +235,21 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         handle: asyncio.Handle = self._add_callback(asyncio.Handle(callback, args, self, context), delay)
         return handle
 
+    # WORKAROUND(qasync 0.28): since Python 3.15, asyncio passes `context` to these two methods.
+    # Remove them when qasync accepts it.
 
-def new_loop(app: QApplication) -> asyncio.AbstractEventLoop:
+    def _add_reader(self, fd: int, callback: Callable[..., object], *args: Any, context: Context | None = None) -> None:
+        if context is not None:
+            callback = partial(context.run, callback)
+        super()._add_reader(fd, callback, *args)
+
+    def _add_writer(self, fd: int, callback: Callable[..., object], *args: Any, context: Context | None = None) -> None:
+        if context is not None:
+            callback = partial(context.run, callback)
+        super()._add_writer(fd, callback, *args)
+
+
+def new_loop(app: QCoreApplication) -> asyncio.AbstractEventLoop:
     """Make an asyncio loop that runs on the application's event loop. Prefer `run`."""
     loop: asyncio.AbstractEventLoop = _Loop(_Application(app))
     isolate_lookups(loop)

@@ -29,7 +29,7 @@ def tools_in(folder: Path, *names: str) -> Path:
     return tools
 
 
-@pytest.mark.parametrize("version", ["3.10.13", "3.15.0"])
+@pytest.mark.parametrize("version", ["3.10.13", "3.16.0"])
 @posix_shell
 def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version: str) -> None:
     python = fake_python(tmp_path, version)
@@ -42,7 +42,7 @@ def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version
     )
     assert done.returncode == 1
     assert done.stderr.count("\n") == 1
-    assert f"3.11 to 3.14; found Python {version}" in done.stderr
+    assert f"3.11 to 3.15; found Python {version}" in done.stderr
 
 
 @pytest.mark.parametrize(("uv_status", "installers"), [(0, ["uv"]), (1, ["uv", "pip"]), (None, ["pip"])])

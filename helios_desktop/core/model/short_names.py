@@ -4,9 +4,8 @@ Commands, tooltips and exported data keep the full names.
 """
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
-from itertools import takewhile
 from typing import Final
 
 _NUMERIC_END: Final = re.compile(r"\.\d+(:\d+)?$")
@@ -27,7 +26,7 @@ class ShortNames:
         self.domain = _shared_domain(names)
         self._suffix = f".{self.domain}" if self.domain else ""
         short = [self.of(name) for name in names]
-        self._prefix = _common_prefix(short) if len(short) > 1 else ""
+        self._prefix = common_prefix(short) if len(short) > 1 else ""
         self._in_text = re.compile(rf"(?<=[\w-]){re.escape(self._suffix)}(?![\w-]|\.\w)")
 
     @property
@@ -51,7 +50,7 @@ class ShortNames:
         short = self.of(name)
         if fits(short):
             return short
-        shared = len(_common_prefix([self._prefix, short[:-1]]))
+        shared = len(common_prefix([self._prefix, short[:-1]]))
         for start in range(2, shared + 1):
             if fits(cut := f"…{short[start:]}"):
                 return cut
@@ -78,6 +77,12 @@ def _shared_domain(names: frozenset[str]) -> str:
     return ".".join(shared)
 
 
-def _common_prefix(names: list[str]) -> str:
-    same = takewhile(lambda letters: len(set(letters)) == 1, zip(*names, strict=False))
-    return "".join(letters[0] for letters in same)
+def common_prefix(texts: Sequence[str]) -> str:
+    """Return the longest text with which all `texts` begin. There must be at least one."""
+    # All others are sorted between these two, and so share at least as much with them.
+    first = min(texts)
+    last = max(texts)
+    for index, letter in enumerate(first):
+        if letter != last[index]:
+            return first[:index]
+    return first

@@ -6,12 +6,12 @@ A recording contains what is new since the last response: 1 kB instead of 200 kB
 import re
 from collections.abc import Iterable, Mapping
 from itertools import groupby, islice, pairwise
-from os.path import commonprefix
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
 
 from helios_desktop.core.model.report import DiskWrites
+from helios_desktop.core.model.short_names import common_prefix
 from helios_protocol.messages import MAX_INT64, Stats
 
 
@@ -110,7 +110,7 @@ def _any_of(names: Iterable[tuple[str, str]]) -> str:
     first, *others = ordered = sorted(names)
     if not others:
         return re.escape(first[0]) + first[1]
-    shared = commonprefix([name for name, _labels in ordered])  # noqa: RUF071 - they are no paths
+    shared = common_prefix([name for name, _labels in ordered])
     groups = groupby(((name[len(shared) :], labels) for name, labels in ordered), key=lambda rest: rest[0][:1])
     return f"{re.escape(shared)}(?:{'|'.join(_any_of(group) for _letter, group in groups)})"
 

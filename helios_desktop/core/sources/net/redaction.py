@@ -4,12 +4,12 @@ import html
 import json
 import re
 from collections.abc import Collection, Mapping
-from os.path import commonprefix
 from typing import Final
 from urllib.parse import quote, quote_plus
 
 import msgspec
 
+from helios_desktop.core.model.short_names import common_prefix
 from helios_desktop.core.sources.net.failures import detail_of
 from helios_protocol.json_codec import decode_as
 from helios_protocol.messages import Malformed
@@ -128,7 +128,7 @@ class Redactor:
         for secret in self._all:
             start = -1
             while (start := text.find(secret[:_MIN_CHARACTERS], start + 1)) >= 0:
-                length = len(commonprefix([secret, text[start : start + len(secret)]]))  # noqa: RUF071 - no paths
+                length = len(common_prefix([secret, text[start : start + len(secret)]]))
                 matched += length
                 if matched > _MAX_MATCHED_CHARACTERS:
                     return "…"
