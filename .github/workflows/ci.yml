@@ -4,12 +4,15 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 5 * * 1"
 
 permissions:
   contents: read
 
 jobs:
   linux:
+    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     # Debian, because the tests take etcd, NATS and Prometheus from it. Some make namespaces, which needs privileges.
     container:
@@ -23,7 +26,25 @@ jobs:
           persist-credentials: false
       - run: .ci/run
 
+  # What a user gets today. A release of Python or of a package can break this without any commit.
+  newest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: astral-sh/setup-uv@v6
+      - name: Install Qt's system libraries
+        run: sudo apt-get update && sudo apt-get install --yes libdbus-1-3 libegl1 libfontconfig1 libgl1 libglib2.0-0 libgssapi-krb5-2 libxkbcommon0
+      - name: Install with the newest allowed Python and unlocked packages, and start the demo
+        run: |
+          uv tool install --python 3.15 .
+          "$(uv tool dir --bin)/helios-desktop" doctor
+          "$(uv tool dir --bin)/helios-desktop" --demo --screenshot demo.png
+
   desktop:
+    if: github.event_name != 'schedule'
     strategy:
       fail-fast: false
       matrix:

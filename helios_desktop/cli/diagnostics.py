@@ -1,4 +1,4 @@
-"""The checks of `doctor`: libraries, SSH and settings. They change nothing, and do not use the network.
+"""The checks of `doctor`: libraries, SSH and settings. They change nothing, and connect to no other machine.
 
 Users paste the results into bug reports, so they quote nothing that the user wrote.
 """
@@ -25,7 +25,9 @@ from helios_desktop.core.system.system_libraries import (
     install_command,
     missing_libraries,
 )
+from helios_desktop.core.system.tracebacks import error_kind
 from helios_desktop.core.system.version import program_version
+from helios_desktop.qt import load_qt
 
 
 class DiagnosticStep(StrEnum):
@@ -53,7 +55,7 @@ def step_name(step: DiagnosticStep) -> str:
 
 
 def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
-    """Run all checks, and yield each result as soon as it is known."""
+    """Run all checks, and yield each result as soon as it is known. No asyncio loop may run in this thread."""
     source = member_source()
     checks: dict[DiagnosticStep, Callable[[], Verdict]] = {
         DiagnosticStep.VERSIONS: _check_versions,
@@ -92,7 +94,29 @@ def _check_qt() -> Verdict:
         )
     if problem := display_problem():
         return _failed(problem, "Check that it is running, or unset DISPLAY and WAYLAND_DISPLAY to use the terminal.")
-    return ok(f"Qt {qt_version}; its system libraries are installed.")
+    return _check_loop(qt_version)
+
+
+def _check_loop(qt_version: str) -> Verdict:
+    try:
+        load_qt()
+        from helios_desktop.qt.loop_check import check_loop  # noqa: PLC0415 - Qt can be missing
+    except ImportError as error:
+        return _failed(f"Cannot load Qt: {error}.", "Reinstall Helios Desktop.")
+
+    try:
+        check_loop()
+    except OSError as error:
+        return _failed(
+            f"The window cannot connect to a port on this machine: {error.strerror or 'timed out'}.",
+            "Check that the loopback interface is up, and that no firewall blocks 127.0.0.1.",
+        )
+    except Exception as error:  # noqa: BLE001 - a loop that does not fit this Python can raise anything
+        return _failed(
+            f"The window cannot connect to anything: its event loop fails with this Python ({error_kind(error)}).",
+            "Update Helios Desktop, or install it with an older Python: uv tool install --python 3.11 .",
+        )
+    return ok(f"Qt {qt_version}; its system libraries are installed, and its event loop can connect.")
 
 
 def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Verdict:

@@ -26,6 +26,13 @@ def test_missing_qt_has_a_next_step(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 @needs_qt
+def test_loop_of_the_window_connects(tmp_path: Path) -> None:
+    result = result_of(DiagnosticStep.QT, tmp_path)
+    assert result.outcome is Outcome.OK
+    assert "its event loop can connect" in result.text
+
+
+@needs_qt
 def test_missing_library_is_named_with_its_package(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(diagnostics, "missing_libraries", lambda: {"libdbus-1.so.3": "libdbus-1-3"})
     result = result_of(DiagnosticStep.QT, tmp_path)

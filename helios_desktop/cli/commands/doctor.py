@@ -1,7 +1,8 @@
 """`helios-desktop doctor`: checks this machine, or sends a test alert."""
 
 import sys
-from typing import Final, TextIO
+from collections.abc import Coroutine
+from typing import Any, Final, TextIO
 
 import click
 
@@ -28,10 +29,11 @@ _DIAGNOSTIC_NAME_WIDTH: Final = max(len(diagnostic_name(step)) for step in Diagn
     is_flag=True,
     help="Only send a test alert to the webhook and the command in the settings.",
 )
-async def command(*, as_json: bool, sends_test_alert: bool) -> int:
+def command(*, as_json: bool, sends_test_alert: bool) -> int | Coroutine[Any, Any, int]:
     """Check the libraries, SSH and the settings on this machine."""
+    # This is no coroutine function, because the check of Qt runs a loop of its own.
     if sends_test_alert:
-        return await send_test_alert(SettingsFile(), as_json=as_json, out=sys.stdout)
+        return send_test_alert(SettingsFile(), as_json=as_json, out=sys.stdout)
     return doctor(SettingsFile(), SavedClusters(), as_json=as_json, out=sys.stdout)
 
 

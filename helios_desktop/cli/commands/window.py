@@ -21,6 +21,7 @@ from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.output import ProgressLine
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import (
@@ -137,7 +138,7 @@ def command(
     )
     try:
         return desktop.run(start)
-    except desktop.StartError as error:
+    except (desktop.StartError, RecordingError) as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
 
 

@@ -86,6 +86,10 @@ class InvalidSourceError(ResolveError):
     """The name, an address or a combination of options is wrong."""
 
 
+class InvalidOptionError(InvalidSourceError):
+    """An option has a wrong value, or does not fit the address or the other options."""
+
+
 class MissingLoginError(InvalidSourceError):
     """The cluster needs a login, and a part of it is missing."""
 
@@ -115,8 +119,9 @@ async def resolve_cluster(
 
     Raises:
         MissingLoginError: A password has no username, or a username has neither a secret nor a `prompt`.
-        InvalidSourceError: The name, an address or a combination of options is wrong, or the user declined the prompt.
-        ResolveError: A file cannot be used. This is the base class of the other two.
+        InvalidOptionError: An option is wrong.
+        InvalidSourceError: The name or an address is wrong, or the user declined the prompt.
+        ResolveError: A file cannot be used. This is the base class of the others.
     """
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:
@@ -131,7 +136,7 @@ async def resolve_cluster(
     _check_tls_options(source, addresses)
     jump_hosts = _jump_hosts(source, saved, addresses)
     if not 0 <= source.metrics_port <= MAX_PORT:
-        raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
+        raise InvalidOptionError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
     # Without a username, secrets in the environment are not for a source that has no tokens.
     secret_variables = environment if username or accepts_tokens(addresses) else {}
     find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, secrets)
@@ -241,11 +246,11 @@ def _without_assumed_tls(address: Address, text: str) -> Address:
 
 def _jump_hosts(source: SourceOptions, saved: SavedCluster, addresses: Sequence[Address]) -> tuple[Address, ...]:
     if source.jump_host and not any(address.is_ssh for address in addresses):
-        raise InvalidSourceError("A jump host has no effect without SSH: use ssh://HOST, or leave it out.")
+        raise InvalidOptionError("A jump host has no effect without SSH: use ssh://HOST, or leave it out.")
     try:
         return parse_jump_hosts(source.jump_host or saved.jump_host)
     except AddressError as error:
-        raise InvalidSourceError(str(error)) from None
+        raise InvalidOptionError(str(error)) from None
 
 
 def _server_name(text: str) -> str:
@@ -253,7 +258,7 @@ def _server_name(text: str) -> str:
         return parse_server_name(text)
     except AddressError:
         message = f"“{text}” is not a TLS server name: specify the host name in the server's certificate."
-        raise InvalidSourceError(message) from None
+        raise InvalidOptionError(message) from None
 
 
 async def _is_local(address: Address, *, if_unknown: bool) -> bool:
@@ -312,7 +317,7 @@ def _path(text: str) -> Path | None:
 
 def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
     if source.key_file and not source.cert_file:
-        raise InvalidSourceError("A private key needs its certificate: add --cert FILE.")
+        raise InvalidOptionError("A private key needs its certificate: add --cert FILE.")
     return Tls(
         str(source.ca_file or saved.ca_file),
         str(source.cert_file or saved.cert_file),
@@ -329,7 +334,7 @@ def _check_tls_options(source: SourceOptions, addresses: Sequence[Address]) -> N
     ):
         option = "A CA file" if source.ca_file else "A TLS server name"
         listed = ", ".join(map(str, addresses))
-        raise InvalidSourceError(f"{option} has no effect with {listed}: use https://, or leave it out.")
+        raise InvalidOptionError(f"{option} has no effect with {listed}: use https://, or leave it out.")
 
 
 def _given_credentials(source: SourceOptions, username: str, environment: Mapping[str, str]) -> Credentials | None:

@@ -68,6 +68,21 @@ def adapt_windows_streams() -> None:
                 stream.reconfigure(encoding=encoding, errors=stream.errors, newline="\n")
 
 
+def has_terminal_stream() -> bool:
+    """Return whether stdin, stdout or stderr is a terminal. None is after a start from a menu or a file manager."""
+    return any(_is_terminal(stream) for stream in (sys.stdin, sys.stdout, sys.stderr))
+
+
+def _is_terminal(stream: TextIO | None) -> bool:
+    if stream is None or not stream.isatty():
+        return False
+    if sys.platform == "win32":
+        # There, `isatty` is also true for the null device, but only a console has a mode.
+        handle = msvcrt.get_osfhandle(stream.fileno())
+        return bool(ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(ctypes.c_ulong())))
+    return True
+
+
 def is_in_background(descriptor: int) -> bool:
     """Return whether this process is a background job of a terminal, so that reading from it would stop the process.
 

@@ -28,6 +28,11 @@ class ErrorReporter:
         self._notify = notify
         self._reported: set[str] = set()
 
+    @property
+    def has_reported(self) -> bool:
+        """Whether there was any error."""
+        return bool(self._reported)
+
     def report(self, error: BaseException | None) -> None:
         """Log an error with its traceback and notify the user, once per distinct `error_identity`.
 

@@ -16,7 +16,7 @@ from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, retention_limits
-from helios_desktop.core.config.resolve import ResolveError, resolve_cluster
+from helios_desktop.core.config.resolve import InvalidOptionError, ResolveError, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -26,7 +26,9 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.atomic_file import write_atomically
+from helios_desktop.core.system.log_file import log_path
 from helios_desktop.core.system.process import exit_signals
+from helios_desktop.core.system.terminal import has_terminal_stream
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.demo.demo_cluster import why_no_demo
@@ -84,8 +86,9 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
         opened: Called with the new window before it is shown.
 
     Raises:
-        StartError: The files cannot be opened, or the screenshot cannot be written.
-        ResolveError: The cluster on the command line cannot be resolved.
+        StartError: The screenshot cannot be written, or there was an internal error while it was made.
+        RecordingError: The files cannot be opened. Without a terminal, the window shows this instead.
+        ResolveError: The cluster cannot be resolved. Without a terminal, only a wrong option is raised.
     """
     app = QApplication([PROGRAM])
     app.setApplicationName(PROGRAM)
@@ -155,6 +158,9 @@ async def _main(
         finally:
             # A logout closes the window, sends a signal and ends the display, all at about the same time.
             await uninterrupted(shut_down())
+
+    if start.screenshot is not None and errors.has_reported:
+        raise StartError(f"Saved {start.screenshot.path}, but there was an internal error: see {log_path()}.")
     return 0
 
 
@@ -162,12 +168,18 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
     """Open what the command line specifies, or restore the last session. Return when the window is closed."""
     window = host.window
     request = start.request
-    if request.files:
-        await _replay(request, host)
-    elif request.source.is_given:
+    try:
         await _open(start, host)
-    elif request.link:
-        window.follow_link(request.link)
+    except InvalidOptionError:
+        raise
+    except (RecordingError, ResolveError) as error:
+        if start.screenshot is not None or has_terminal_stream():
+            raise
+        # After a double click, nobody would see why the program has ended.
+        _show_start_error(window, error)
+    except (DemoError, FilesError) as error:
+        _show_start_error(window, error)
+
     if start.screenshot is not None:
         await asyncio.sleep(start.screenshot.after_s)
         _save_picture(window, start.screenshot.path)
@@ -181,6 +193,31 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
             await window.wait_closed()
         finally:
             await tasks.close()
+
+
+async def _open(start: StartOptions, host: WindowHost) -> None:
+    """Show the files, the cluster or the link on the command line."""
+    window = host.window
+    request = start.request
+    if request.files:
+        await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
+    elif request.source.is_demo:
+        try:
+            await host.start_demo()
+        finally:
+            window.start_page.show_demo_starting("requested", is_true=False)
+    elif request.source.name:
+        # The window covers the terminal, where a question would go unnoticed.
+        ask = None if start.screenshot else window.questions.ask
+        config = await start.resolve(host.saved_clusters, host.secrets, ask)
+        await host.connect(config, request.since_ns)
+    elif request.link:
+        window.follow_link(request.link)
+
+
+def _show_start_error(window: MainWindow, error: Exception) -> None:
+    window.show_error(str(error))
+    print(f"{PROGRAM}: {error}", file=sys.stderr)
 
 
 def _limits(settings: LiveSettings) -> RetentionLimits:
@@ -227,32 +264,6 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
 
 async def _leave_empty(_question: Question) -> str:
     return ""
-
-
-async def _replay(request: OpenRequest, host: WindowHost) -> None:
-    """Show the recording or the logs on the command line. Raises `StartError` if they cannot be opened."""
-    try:
-        await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
-    except RecordingError as error:
-        raise StartError(str(error)) from None
-
-
-async def _open(start: StartOptions, host: WindowHost) -> None:
-    """Show the cluster on the command line."""
-    if start.request.source.is_demo:
-        try:
-            await host.start_demo()
-        except DemoError as error:
-            host.window.show_error(str(error))
-        host.window.start_page.show_demo_starting("requested", is_true=False)
-    else:
-        # The window covers the terminal, where a question would go unnoticed.
-        ask = None if start.screenshot else host.window.questions.ask
-        config = await start.resolve(host.saved_clusters, host.secrets, ask)
-        try:
-            await host.connect(config, start.request.since_ns)
-        except FilesError as error:
-            host.window.show_error(str(error))
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:
