@@ -31,6 +31,7 @@ TOOLS: Final = {
     "sequences": Tool("Judge incidents and alerts after several faults.", _module("tests.tools.sequences"), True),
     "lab": Tool("Judge the monitor on real etcd under faults. As root; 15 min.", _module("tests.tools.lab"), True),
     "histories": Tool("Write the incidents and alerts of the kept recordings.", _module("tests.tools.histories")),
+    "texts": Tool("Save all texts about the fixtures, to compare two versions.", _module("tests.tools.texts"), True),
     "wine": Tool("Run the quick tests for Windows under Wine.", _module("tests.tools.wine"), True),
     "chaos": Tool("Break etcd and its recorder at random; check the alerts.", _module("tests.tools.chaos"), True),
     "attack-recorder": Tool("Let a hostile etcd attack a recorder. 5 min.", _module("tests.tools.hostile_etcd"), True),

@@ -1,51 +1,26 @@
 """What is said about faults of a real Helios cluster. Each file has the frames of its three Go gateways."""
 
-import json
-import lzma
-
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import (
-    Cause,
-    ConnectionChange,
     Kind,
-    Observation,
-    Phase,
-    connection_observation,
-    tick,
 )
-from helios_protocol.timestamps import NS, parse_timestamp
-from tests.support.files import FIXTURES
+from tests.support.real_faults import real_fault
 from tests.tools.lab.replay import SUFFIX, replay
 from tests.tools.sequences.recording import RECORDINGS, read_recording
-
-CHANGES = {
-    "open": ConnectionChange(Phase.LIVE),
-    "closed": ConnectionChange(Phase.BACKOFF, Cause.SERVER_CLOSED),
-    "failed": ConnectionChange(Phase.BACKOFF, Cause.REFUSED),
-}
 
 
 def states(name: str) -> list[ClusterState]:
     """Return the state at each whole second of a capture."""
-    text = lzma.decompress((FIXTURES / "real_faults" / f"{name}.jsonl.xz").read_bytes())
-    rows = [row for row in map(json.loads, text.splitlines()) if "node" in row]
-    first = next(row for row in rows if "raw" in row)
-    start_ns = (parse_timestamp(json.loads(first["raw"].splitlines()[0])["timestamp"]) or 0) - round(first["t"] * NS)
-    state, found = ClusterState(), list[ClusterState]()
-    for row in rows:
-        while len(found) < row["t"]:
-            state, _events = fold(state, tick(start_ns + len(found) * NS))
+    state = ClusterState()
+    found = []
+    for observation in real_fault(f"{name}.jsonl.xz"):
+        state, _events = fold(state, observation)
+        if observation.kind is Kind.TICK:
             found.append(state)
-        gateway, at_ns = f"{row['node']}:8443", start_ns + round(row["t"] * NS)
-        change = CHANGES.get(row.get("event", "" if gateway in state.observers else "open"))
-        if change is not None:
-            state, _events = fold(state, connection_observation(gateway, 1, at_ns, change))
-        for frame in row.get("raw", "").splitlines():
-            state, _events = fold(state, Observation(gateway, 1, at_ns, Kind.FRAME, frame))
     return found
 
 

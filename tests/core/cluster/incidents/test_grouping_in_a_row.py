@@ -1,8 +1,5 @@
 """A fault that comes soon after another one is not mistaken for it. The recordings are of a real etcd."""
 
-import lzma
-
-import msgspec
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
@@ -10,9 +7,9 @@ from helios_desktop.core.cluster.incidents.title import parts_of
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, nodes_of
-from helios_desktop.core.model.observation import Cause, Observation, Phase
-from tests.support.files import FIXTURES
+from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.polled_cluster import PolledCluster
+from tests.support.real_faults import real_fault
 
 
 @pytest.mark.slow
@@ -27,9 +24,8 @@ from tests.support.polled_cluster import PolledCluster
 def test_freeze_after_a_restart_is_a_fault_of_its_own(
     name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
 ) -> None:
-    data = lzma.decompress((FIXTURES / "real_faults" / f"{name}.json.xz").read_bytes())
     state, resolved = ClusterState(), []
-    for observation in msgspec.json.decode(data, type=list[Observation]):
+    for observation in real_fault(f"{name}.json.xz"):
         state, events = fold(state, observation)
         resolved += [item.body for item in events if isinstance(item.body, Incident) and item.body.until_ns is not None]
         assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
