@@ -109,7 +109,8 @@ class Cluster:
         If the program is so slow that `MAX_WAITING` events wait, or 16 MiB of them, old ones are dropped.
         """
         waiting: asyncio.Queue[int | None] = asyncio.Queue()
-        kept, numbers = KeptEvents(), itertools.count()
+        kept = KeptEvents()
+        numbers = itertools.count()
 
         def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
             for event in events:

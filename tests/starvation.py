@@ -25,7 +25,8 @@ class _StallWatch(threading.Thread):
     def __init__(self) -> None:
         super().__init__(daemon=True)
         self.done = threading.Event()
-        self._woken_s, self._longest_s = time.monotonic(), 0.0
+        self._woken_s = time.monotonic()
+        self._longest_s = 0.0
 
     def run(self) -> None:
         while not self.done.wait(_PERIOD_S):

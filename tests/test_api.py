@@ -48,7 +48,8 @@ async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pyt
         assert cluster.health.members[leader].role is api.Role.LEADER
         await nodes.cluster.apply(Stop(leader))
         async for incident in cluster.incidents():
-            assert (incident.node, incident.cause) == (leader, "stopped")
+            assert incident.node == leader
+            assert incident.cause == "stopped"
             break
         await until(lambda: cluster.health.level is Health.DEGRADED)
 

@@ -25,14 +25,16 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     """
     from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
 
-    key, listed = histories.parse_key(*_addresses_and_id(name)), histories.list_histories(journal_folder())
+    key = histories.parse_key(*_addresses_and_id(name))
+    listed = histories.list_histories(journal_folder())
     history = histories.find_history(listed, key)
     # A file that no longer says whose it is can be the one, unless it is older, or the saved cluster has its own.
     is_own = history is not None and key.owner and history.key.owner
-    for other in listed if any(key) else ():
-        is_unknown = other.error and not (any(other.key) or is_own or is_set_aside(other.path))
-        if is_unknown and (history is None or other.last_ns > history.last_ns):
-            raise CommandError(ExitCode.FAILURE, f"This may be the history of {name}: {other.error}")
+    if any(key):
+        for other in listed:
+            is_unknown = other.error and not (any(other.key) or is_own or is_set_aside(other.path))
+            if is_unknown and (history is None or other.last_ns > history.last_ns):
+                raise CommandError(ExitCode.FAILURE, f"This may be the history of {name}: {other.error}")
     if history is not None and history.error:
         raise CommandError(ExitCode.FAILURE, f"The history of {name} cannot be read. {history.error}")
     if history is not None and history.last_ns:

@@ -204,7 +204,8 @@ class Watch:
 
     def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         first_connection = self._first_connection
-        was_established, known_outage = first_connection.is_established, first_connection.outage
+        was_established = first_connection.is_established
+        known_outage = first_connection.outage
         first_connection.update(self._monitor.state, events)
         if not first_connection.is_established:
             if first_connection.failure is not None:

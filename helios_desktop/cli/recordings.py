@@ -27,7 +27,8 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
         extent = reader.extent()
     if bounds.is_open:
         return Within()
-    first_ns, last_ns = extent.first_ns, extent.last_ns
+    first_ns = extent.first_ns
+    last_ns = extent.last_ns
     if first_ns is None or last_ns is None:
         raise CommandError(ExitCode.FAILURE, f"{path} is empty.")
     try:

@@ -192,7 +192,8 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
         if endpoints is not None:
             if connect is not None or list(names) not in ([], ["etcd"]):
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
-            names, connect = (), endpoint_addresses(endpoints)
+            names = ()
+            connect = endpoint_addresses(endpoints)
         access = _pop_fields(values, SourceOptions)
         demo = _pop_fields(values, DemoOptions)
         given = {key: value for key, value in demo.items() if value is not None and value is not False}

@@ -71,9 +71,11 @@ async def embedded_gateway(
         past = SimulatedPast(simulation, now_ns=time.time_ns, speed=speed, on_present=on_present)
         cluster = past.cluster
     else:
-        past, cluster = None, SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
+        past = None
+        cluster = SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
         on_present()
-    admin, password = Account("admin", AccountRole.ADMIN), secrets.token_urlsafe(18)
+    admin = Account("admin", AccountRole.ADMIN)
+    password = secrets.token_urlsafe(18)
     # The only client is in the same process and hardly ever reconnects, so a small replay buffer is enough.
     limits = Limits(ring_bytes=64 << 10)
     gateway = Gateway({"": cluster}, GatewayOptions(FixedAccounts({admin: password}), port=0, limits=limits))

@@ -52,7 +52,9 @@ class SimulationObserver:
         """
         now_ns = self._now_ns()
         message = {"type": message_type, "timestamp": format_timestamp(now_ns, 6), "data": body, "simulated": True}
-        self._on_observation(Observation(node, 0, now_ns, Kind.FRAME, encode(message).decode()))
+        self._on_observation(
+            Observation(observer=node, epoch=0, received_ns=now_ns, kind=Kind.FRAME, text=encode(message).decode())
+        )
 
     def disconnect(self) -> None:
         """Stop forwarding each node's events until the next `send_status` for it. No disconnection is reported."""

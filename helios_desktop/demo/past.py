@@ -60,7 +60,8 @@ class SimulatedPast:
         self.observations = self._run()
 
     def _run(self) -> Iterator[Observation]:
-        second, crashed = 0, ""
+        second = 0
+        crashed = ""
         # The present moves on meanwhile, and even a slow machine must not leave a gap before it.
         while (behind_ns := self._now_ns() - self.cluster.time_ns()) >= NS:
             if second % _PERIOD_S == 0:
@@ -88,7 +89,8 @@ class SimulatedPast:
         yield from self._observed
 
     def _send_periodic(self, second: int) -> None:
-        cluster, observer = self.cluster, self._observer
+        cluster = self.cluster
+        observer = self._observer
         for node in cluster.members():
             observer.send_status(node)
             if cluster.is_running(node):

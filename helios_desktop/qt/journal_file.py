@@ -38,7 +38,8 @@ class OpenFile:
         inode = (found.st_dev, found.st_ino)
         if self._reader is None or inode != self._inode:
             self._close_reader()
-            self._reader, self._inode = JournalReader(self.path), inode
+            self._reader = JournalReader(self.path)
+            self._inode = inode
         return self._reader
 
     def close(self) -> None:

@@ -89,7 +89,8 @@ class Collector:
 
     def collect_due(self) -> bool:
         """Run a garbage collection if Python's thresholds are exceeded, and return whether a collection ran."""
-        counts, thresholds = gc.get_count(), gc.get_threshold()
+        counts = gc.get_count()
+        thresholds = gc.get_threshold()
         if counts[0] <= thresholds[0]:
             return False
         if counts[1] <= thresholds[1]:

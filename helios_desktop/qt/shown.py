@@ -68,7 +68,11 @@ def live_of(shown: Shown) -> Live | None:
 def source_of(shown: Shown) -> Monitor | Replay | None:
     """Return the open replay, otherwise the monitor of the live cluster; None if there is neither."""
     content = content_of(shown)
-    return content.replay if isinstance(content, File) else content.monitor if content else None
+    if isinstance(content, File):
+        return content.replay
+    if content:
+        return content.monitor
+    return None
 
 
 def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -> bool:
@@ -103,7 +107,8 @@ def with_open_clusters(shown: Shown, clusters: Sequence[OpenCluster]) -> Shown:
 
     If the live cluster was closed, or there is none, the first cluster with a monitor takes its place.
     """
-    content, before = content_of(shown), live_of(shown)
+    content = content_of(shown)
+    before = live_of(shown)
     if before is not None and before.cluster in clusters:
         live: Live | None = Live(before.cluster, before.cluster.monitor)
     else:

@@ -101,9 +101,12 @@ class ViewContext(QObject):
             self.appearance_changed.emit()
 
     def _follow(self, before: Shown) -> None:
-        old, new = source_of(before), self.source
+        old = source_of(before)
+        new = self.source
         if old is not None and not is_same_cluster(old, new):
-            self.periods, self.elections, self._without_periods = None, (), LOADING
+            self.periods = None
+            self.elections = ()
+            self._without_periods = LOADING
             self.leaving_cluster.emit()
         if old is not new:
             self.source_changed.emit()
@@ -137,7 +140,8 @@ class ViewContext(QObject):
     def set_appearance(self, theme: Theme, times: TimeStyle) -> None:
         """Set the theme and the time format."""
         if (theme, times) != (self.theme, self.times):
-            self.theme, self.times = theme, times
+            self.theme = theme
+            self.times = times
             self.appearance_changed.emit()
 
     @property
@@ -190,7 +194,9 @@ class ViewContext(QObject):
 
     def show_periods(self, periods: Sequence[Row] | None) -> None:
         """Set `periods`, which can change what is known about the selected time. None if they cannot be read."""
-        before, self.periods, self._without_periods = self.past, periods, UNREADABLE
+        before = self.past
+        self.periods = periods
+        self._without_periods = UNREADABLE
         if self.past != before:
             self.time_changed.emit()
 
@@ -202,14 +208,22 @@ class ViewContext(QObject):
     @property
     def end_ns(self) -> EpochNs:
         """The present, or the end of a recording; 0 without a source."""
-        return self.replay.last_ns if self.replay else self.live.now_ns() if self.live else 0
+        if self.replay:
+            return self.replay.last_ns
+        if self.live:
+            return self.live.now_ns()
+        return 0
 
     @property
     def missing(self) -> str:
         """Why nothing is known about the selected time, such as `Loading…`; otherwise ""."""
         if (selected := self.navigator.selected) is None:
             return ""
-        return selected.problem if selected.state is None else self._without_periods if self.periods is None else ""
+        if selected.state is None:
+            return selected.problem
+        if self.periods is None:
+            return self._without_periods
+        return ""
 
     @property
     def is_loading(self) -> bool:
@@ -277,7 +291,8 @@ class ViewContext(QObject):
 
         No duration is then shown in seconds. Unknown health with a leader counts as healthy.
         """
-        health, now_ns = self.latest_health, self.end_ns
+        health = self.latest_health
+        now_ns = self.end_ns
         is_healthy = health.level is Health.HEALTHY or (health.level is Health.UNKNOWN and health.has_leader is True)
         if not is_healthy or connection_summary(self.latest, now_ns).level is not Health.HEALTHY:
             return False

@@ -80,7 +80,8 @@ class Viewpoint:
 
     def with_shown(self, shown: Shown) -> "Viewpoint":
         """Show a cluster, file or page. Nothing carries over to another cluster."""
-        old, new = source_of(self.shown), source_of(shown)
+        old = source_of(self.shown)
+        new = source_of(shown)
         if not is_same_cluster(old, new):
             return Viewpoint(shown)
         if new is not None and new is not old and new.recording_path is None:
@@ -161,7 +162,8 @@ def bounded(range_s: SpanS, limits_s: SpanS) -> SpanS:
         range_s: Start and end, in seconds since the epoch.
         limits_s: The earliest start and the latest end.
     """
-    (start_s, end_s), (first_s, last_s) = range_s, limits_s
+    (start_s, end_s) = range_s
+    (first_s, last_s) = limits_s
     length_s = max(MIN_RANGE_S, min(end_s - start_s, last_s - first_s))
     centred_s = start_s + (end_s - start_s - length_s) / 2
     start_s = max(first_s, min(centred_s, last_s - length_s))

@@ -133,7 +133,8 @@ def _serve(options: Mapping[str, Any]) -> None:
     if "print_config" in options:
         write_output(sys.stdout, reading.example_config())
         return
-    secrets, file = take_secrets(os.environ), options.get("config")
+    secrets = take_secrets(os.environ)
+    file = options.get("config")
     arguments = {
         path: reading.ConfigArgument(_option(name), options[name]) for name, path in _KEYS.items() if name in options
     }

@@ -74,7 +74,8 @@ class Overview:
         """Return the recorded incidents, the latest first, and whether older ones are still being read."""
         if self.unread is not None and not self._is_reading:
             self._tasks.start(self._read(self.unread), "reading incidents")
-            self.unread, self._is_reading = None, True
+            self.unread = None
+            self._is_reading = True
         return list(self._rows.values()), self._is_reading
 
     def describe(self, state: ClusterState, now_ns: EpochNs) -> dict[str, Any]:
@@ -139,7 +140,8 @@ class Overview:
         """Return the steps for past incidents. They are computed again if the members or their capabilities change."""
         basis = state.members, [observer.capabilities for observer in state.observers.values()]
         if basis != self._past_steps_basis:
-            self._past_steps, self._past_steps_basis = {}, basis
+            self._past_steps = {}
+            self._past_steps_basis = basis
         for row in past:
             if row.incident.key not in self._past_steps:
                 self._past_steps[row.incident.key] = _steps(row, state)

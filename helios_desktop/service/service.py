@@ -176,7 +176,8 @@ class GatewayService:
         self._notifier.send(READY=1)
 
     def _apply_config(self, config: Config) -> None:
-        settings, changed = settings_of(Config), changed_keys(self._config, config)
+        settings = settings_of(Config)
+        changed = changed_keys(self._config, config)
         not_reloaded = [path for path in changed if not settings[path].is_reloadable]
         metrics_token = read_metrics_token(config.access.metrics_token_file)
         if self._certificates is None or not config.tls.certificate:

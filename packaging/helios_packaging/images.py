@@ -48,14 +48,19 @@ def _write(renderer: QSvgRenderer, size: int, path: Path) -> None:
 def read_framebuffer(raw: bytes) -> QImage:
     """Return the image in a window dump with 24 bits per pixel."""
     header = struct.unpack_from(f">{_XWD_HEADER_FIELDS}I", raw)
-    header_size, width, height, bytes_per_line, colours = header[0], header[4], header[5], header[12], header[19]
+    header_size = header[0]
+    width = header[4]
+    height = header[5]
+    bytes_per_line = header[12]
+    colours = header[19]
     pixels = raw[header_size + colours * _XWD_COLOUR_BYTES :]
     return QImage(pixels, width, height, bytes_per_line, QImage.Format.Format_RGB32).copy()
 
 
 def is_empty(image: QImage) -> bool:
     """Return whether the image has hardly any colours."""
-    columns, rows = range(0, image.width(), 3), range(0, image.height(), 3)
+    columns = range(0, image.width(), 3)
+    rows = range(0, image.height(), 3)
     return len({image.pixel(x, y) for x in columns for y in rows}) < _MIN_COLOURS
 
 

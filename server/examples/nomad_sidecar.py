@@ -25,7 +25,8 @@ def read_status(nomad_url: str) -> dict[str, Any]:
     headers = {"X-Nomad-Token": os.environ.get("NOMAD_TOKEN", "")}
     with urlopen(Request(f"{nomad_url}/v1/agent/self", headers=headers), timeout=1) as response:  # noqa: S310 - the operator's URL
         agent = json.load(response)
-    raft, address = agent["stats"]["raft"], agent["config"]["AdvertiseAddrs"]["RPC"]
+    raft = agent["stats"]["raft"]
+    address = agent["config"]["AdvertiseAddrs"]["RPC"]
     voters = set(re.findall(r"Suffrage:Voter ID:\S+ Address:([^}]+)", raft["latest_configuration"]))
     return {
         "node_id": address,

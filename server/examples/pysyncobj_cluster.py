@@ -69,7 +69,8 @@ class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no ty
         if message["type"] == "append_entries":
             self.leaders_time = message["sent"]
         elif message["type"] == "next_node_idx" and message.get("sent"):
-            took_ms, old = (time.monotonic() - message["sent"]) * 1000, self.totals
+            took_ms = (time.monotonic() - message["sent"]) * 1000
+            old = self.totals
             count = old.get("count", 0) + 1
             # A new dictionary each time, because the gateway reads it from its own thread.
             TimedTransport.totals = {
@@ -85,7 +86,10 @@ class Node:
     """One member of the cluster, which replicates a counter, and its gateway."""
 
     def __init__(self, cluster: Cluster, address: str, session: int) -> None:
-        self.cluster, self.name, self.session, self.started = cluster, cluster.names[address], session, time.monotonic()
+        self.cluster = cluster
+        self.name = cluster.names[address]
+        self.session = session
+        self.started = time.monotonic()
         self.counter = ReplCounter()
         self.gateway = NodeGateway(
             self.status,
@@ -150,7 +154,8 @@ class Node:
 
 def run_node(cluster: Cluster, address: str, session: int) -> None:
     """Run a node until it is killed, or the process that started it has ended."""
-    node, parent = Node(cluster, address, session), multiprocessing.parent_process()
+    node = Node(cluster, address, session)
+    parent = multiprocessing.parent_process()
     logging.getLogger("helios_gateway").setLevel(logging.ERROR)  # after a restart, clients come with old tokens
     try:
         with node.gateway:
@@ -214,7 +219,8 @@ class Supervisor:
 
 def write_forever(cluster: Cluster, supervisor: Supervisor) -> None:
     """Write up to ten times per second, and say when writes begin to fail or to work."""
-    counter, did_work = ReplCounter(), False
+    counter = ReplCounter()
+    did_work = False
     client = SyncObj(
         None, list(cluster.names), cluster.configuration(), [counter]
     )  # without an address, it has no vote

@@ -129,7 +129,8 @@ class NodeGateway:
         """
         if message_type not in _PUBLISHED:
             raise ValueError(f"cannot publish {message_type!r}: the types are {', '.join(_PUBLISHED)}")
-        body, running = self._converter.body(message_type, data), self._running
+        body = self._converter.body(message_type, data)
+        running = self._running
         if running is not None and os.getpid() != self._pid:
             self._converter.log_skipped("all messages of this process", "enter the `with` block after the fork")
             return

@@ -301,13 +301,15 @@ class Gateway:
 
     def _port(self, node: str, number: int) -> Port:
         if node not in self.ports:
-            options, connections = self._options, self.client_limits.connections
+            options = self._options
+            connections = self.client_limits.connections
             self.ports[node] = Port(self._create_app(node), options.host, number, connections, options.tls)
         return self.ports[node]
 
     def _create_app(self, node: str) -> web.Application:
         """Create the HTTP application of one port. `node` is for requests without `?node=`; "" for the main node."""
-        access, limits = self.access, self._options.limits
+        access = self.access
+        limits = self._options.limits
         app = web.Application(
             middlewares=[
                 http_protocol.track_requests,

@@ -501,9 +501,11 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
         if before is not None and (before.value, before.observations) == (self.value, self.observations):
             return None
         latest = (self.observations or ())[-MEAN_OBSERVATIONS:]
-        total, count = sum(latest), float(len(latest))
+        total = sum(latest)
+        count = float(len(latest))
         if not latest and self.sum is not None and before is not None and before.sum is not None:
-            total, count = self.sum - before.sum, self.value - before.value
+            total = self.sum - before.sum
+            count = self.value - before.value
         return total / count if count >= 1 and math.isfinite(total) else None
 
 
@@ -548,10 +550,14 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
 
     def flattened(self) -> "Status":
         """Return the status with the documented fields filled from the Go gateway's nested ones (wire.md §3.1)."""
-        node, indices, snapshot = self.node, self.indices, self.snapshot
+        node = self.node
+        indices = self.indices
+        snapshot = self.snapshot
         if node is None:
             return self
-        commit_index, last_applied, snapshot_last = self.commit_index, self.last_applied, self.snapshot_last
+        commit_index = self.commit_index
+        last_applied = self.last_applied
+        snapshot_last = self.snapshot_last
         if indices is not None:
             commit_index = indices.commit_index if indices.commit_index is not None else commit_index
             last_applied = indices.applied_index if indices.applied_index is not None else last_applied

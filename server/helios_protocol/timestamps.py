@@ -124,7 +124,12 @@ def format_duration(duration_ns: int) -> str:
         return "0s"
     sign, rest = ("-", -duration_ns) if duration_ns < 0 else ("", duration_ns)
     if rest < NS:
-        unit, size = ("ns", 1) if rest < 10**3 else ("µs", 10**3) if rest < 10**6 else ("ms", 10**6)
+        if rest < 10**3:
+            unit, size = ("ns", 1)
+        elif rest < 10**6:
+            unit, size = ("µs", 10**3)
+        else:
+            unit, size = ("ms", 10**6)
         return f"{sign}{_fraction(rest, size)}{unit}"
     minutes, rest = divmod(rest, 60 * NS)
     hours, minutes = divmod(minutes, 60)

@@ -32,7 +32,9 @@ def elapsed_ns() -> int:
 def split_command(command: str) -> list[str]:
     """Return the words of a command. On Windows, a backslash is part of a path. Raises ValueError for an open quote."""
     words = shlex.shlex(command, posix=True)
-    words.whitespace_split, words.commenters, words.escape = True, "", "" if IS_WINDOWS else "\\"
+    words.whitespace_split = True
+    words.commenters = ""
+    words.escape = "" if IS_WINDOWS else "\\"
     return list(words)
 
 

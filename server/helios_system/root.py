@@ -196,7 +196,9 @@ def _is_shared(status: os.stat_result) -> bool:
 
 def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
     """Resolve `path` like the system, and yield each step with its status (None if missing). The target is last."""
-    current, remaining, links = Path("/"), list(path.absolute().parts[1:]), 0
+    current = Path("/")
+    remaining = list(path.absolute().parts[1:])
+    links = 0
     while remaining:
         name = remaining.pop(0)
         part = current.parent if name == ".." else current / name

@@ -41,7 +41,8 @@ async def shielded(future: asyncio.Future[T]) -> T:
 
 async def uninterrupted(work: Awaitable[object]) -> None:
     """Await something to its end. If this task is cancelled meanwhile, that takes effect afterwards."""
-    task, is_cancelled = asyncio.ensure_future(work), False
+    task = asyncio.ensure_future(work)
+    is_cancelled = False
     while not task.done():
         try:
             await asyncio.wait({task})
@@ -196,7 +197,8 @@ async def keep_running(
         name: What runs, for the log, such as "accepting connections".
         on_failure: Called after each failure, with the exception and the pause in seconds.
     """
-    loop, owner = asyncio.get_running_loop(), asyncio.current_task()
+    loop = asyncio.get_running_loop()
+    owner = asyncio.current_task()
     pause_s = 0.0
     while True:
         started_s = loop.time()

@@ -123,7 +123,8 @@ def test_the_oldest_python_on_path_is_found(tmp_path: Path) -> None:
         capture_output=True,
         text=True,
     )
-    assert (found.stdout, found.stderr) == ("/usr/bin/the old one\n", "")
+    assert found.stdout == "/usr/bin/the old one\n"
+    assert found.stderr == ""
 
 
 def test_the_quick_tests_install_neither_sphinx_nor_mypy() -> None:

@@ -129,7 +129,8 @@ def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable
 
 def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> None:
     start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
-    assert (start.screenshot, start.theme) == (desktop.Screenshot(Path("a.png"), 3.0, (1600, 900)), "dark")
+    assert start.screenshot == desktop.Screenshot(Path("a.png"), 3.0, (1600, 900))
+    assert start.theme == "dark"
     assert started("a.helios --screenshot a.png").screenshot == desktop.Screenshot(Path("a.png"), 5.0, (1280, 800))
     assert started("--demo").screenshot is None
 

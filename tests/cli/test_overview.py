@@ -14,7 +14,8 @@ from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monit
 
 async def overview_of(*script: Observation | str) -> str:
     """Return what is printed while a monitor observes this."""
-    monitor, out = monitor_of(*script), OutputStream()
+    monitor = monitor_of(*script)
+    out = OutputStream()
     async with in_background(show_overview(monitor, out=out, err=OutputStream()), "overview"):
         await monitor.has_played.wait()
     return out.getvalue()

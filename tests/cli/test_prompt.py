@@ -22,7 +22,8 @@ class Terminal:
     """The user's side of a terminal. `screen` is all that it has shown."""
 
     def __init__(self, keyboard: int, stream: TextIO) -> None:
-        self.keyboard, self.stream = keyboard, stream
+        self.keyboard = keyboard
+        self.stream = stream
         self.screen = ""
         self._changed = asyncio.Event()
         prompt = prompt_at(stream, stream)
@@ -50,7 +51,8 @@ class Terminal:
 async def terminal() -> AsyncIterator[Terminal]:
     keyboard, device = os.openpty()
     with os.fdopen(device, "w", encoding="utf-8") as stream:
-        made, before = Terminal(keyboard, stream), termios.tcgetattr(device)
+        made = Terminal(keyboard, stream)
+        before = termios.tcgetattr(device)
         asyncio.get_running_loop().add_reader(keyboard, made.read)
         yield made
         asyncio.get_running_loop().remove_reader(keyboard)
@@ -71,7 +73,8 @@ async def test_no_prompt_in_a_background_job(terminal: Terminal, monkeypatch: py
 
 
 async def test_questions_come_one_at_a_time_and_a_secret_is_hidden(terminal: Terminal) -> None:
-    secret, confirmation = terminal.ask(PASSPHRASE), terminal.ask(HOST_KEY)
+    secret = terminal.ask(PASSPHRASE)
+    confirmation = terminal.ask(HOST_KEY)
     await terminal.type_after("cp1: Enter passphrase for key 'id': ")
     assert "cp2" not in terminal.screen
     await terminal.type_after("", " hünter2 \nyes\n".encode())

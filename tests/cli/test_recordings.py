@@ -139,7 +139,9 @@ async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStre
     out = OutputStream()
     assert await info(path, InfoOptions(True, True), out=out, err=err) == ExitCode.SUCCESS
     record = json.loads(out.getvalue())
-    assert (record["type"], record["events"], record["cluster"]) == ("info", len(events), "Test")
+    assert record["type"] == "info"
+    assert record["events"] == len(events)
+    assert record["cluster"] == "Test"
     assert record["by_type"]["malformed"] == 1
     assert sum(record["by_type"].values()) == len(events)
     assert record["range"] == {"from": "2024-01-15T10:30:00.123456789Z", "to": "2024-01-15T10:31:00.623456789Z"}

@@ -82,10 +82,12 @@ def _write_recording(path: Path, observations: Iterable[Observation]) -> None:
 
 def _write_recordings(folder: Path) -> list[Path]:
     """Each has a leader that stops, except for the demo, which is there for its many types of events."""
-    etcd, tests = read_run(RECORDINGS / "power-off-leader.json.xz"), ROOT / "tests"
+    etcd = read_run(RECORDINGS / "power-off-leader.json.xz")
+    tests = ROOT / "tests"
     _write_recording(folder / "etcd.helios", etcd.product)
     # A part begins with a checkpoint, which later versions cannot simply restore.
-    created_ns, since_ns = etcd.truth.zero_ns, etcd.truth.zero_ns - 8 * NS
+    created_ns = etcd.truth.zero_ns
+    since_ns = etcd.truth.zero_ns - 8 * NS
     save(folder / "etcd.helios", folder / "etcd-part.helios", created_ns, since_ns=since_ns)
     capture = tests / "fixtures" / "captures" / "leader_stopped_election_upstream_wiring.jsonl"
     _write_recording(folder / "helios.helios", captured(capture))

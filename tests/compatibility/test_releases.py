@@ -102,7 +102,8 @@ def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: 
 
 
 def test_report_is_judged_again_on_request(release: Path) -> None:
-    path, out = release / "etcd.helios", release / "report.html"
+    path = release / "etcd.helios"
+    out = release / "report.html"
     with closing(sqlite3.connect(path)) as connection:
         connection.executescript("DELETE FROM event; DELETE FROM checkpoint")
     subprocess.run([sys.executable, "-m", "helios_desktop", "report", path, "--reanalyze", "--out", out], check=True)
@@ -178,5 +179,6 @@ def test_configuration_of_the_gateway_is_read(release: Path) -> None:
 def test_accounts_can_log_in(release: Path) -> None:
     with closing(AccountDatabase(release / "accounts.sqlite")) as accounts:
         (stored,) = accounts.list_accounts()
-    assert (stored.account.username, stored.account.role) == ("ops", AccountRole.ADMIN)
+    assert stored.account.username == "ops"
+    assert stored.account.role == AccountRole.ADMIN
     assert Passwords().is_correct(PASSWORD, stored.hash)

@@ -46,7 +46,9 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     (monitor,) = monitors
     state = monitor.state
     assert config.past is not None
-    assert (state.health.headline, state.gaps, state.open_incidents) == ("Healthy", (), ())
+    assert state.health.headline == "Healthy"
+    assert state.gaps == ()
+    assert state.open_incidents == ()
     durations_s = [series.values for key, series in monitor.series.items() if key.kind == "mean"]
     assert [0 < values.min() < 0.1 for values in durations_s] == [True] * 3
     first, second = state.leaderships

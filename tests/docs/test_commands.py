@@ -130,5 +130,6 @@ def test_curl_commands_in_the_docs_work(own_gateway: str) -> None:
     (block,) = (block for block in blocks() if "curl" in block)
     script = block.replace("localhost:8080", own_gateway.removeprefix("http://"))
     done = subprocess.run(["sh", "-e", "-c", script], capture_output=True, text=True, timeout=60)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     assert "error" not in done.stdout

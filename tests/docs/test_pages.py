@@ -20,7 +20,8 @@ MAX_PICTURE_BYTES = 2_500_000
 def test_pages_build_without_warnings_and_external_resources(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "sphinx", "-b", "html", "-W", "--keep-going", "-q", "-d", f"{tmp_path}/trees"]
     done = subprocess.run([*command, str(DOCS), str(tmp_path / "html")], capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0
+    assert done.stderr == ""
     pages = sorted((tmp_path / "html").rglob("*.html"))
     assert {path.stem for path in DOCS.rglob("*.md")} <= {page.stem for page in pages}
     for page in pages:

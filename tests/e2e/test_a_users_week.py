@@ -102,7 +102,8 @@ def step(action: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None
 class _Week(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
-        self.runner, self.stack = asyncio.Runner(), AsyncExitStack()
+        self.runner = asyncio.Runner()
+        self.stack = AsyncExitStack()
         self.folder = Path(self.stack.enter_context(TemporaryDirectory()), "journals")
         self.shift_ns = time.time_ns() - time.monotonic_ns() - round(60 * DAY_S * NS)
         self.stack.enter_context(patch("helios_desktop.core.monitor.clock.elapsed_ns", self.now_ns))
@@ -110,8 +111,11 @@ class _Week(RuleBasedStateMachine):
         self.cluster = _Cluster([f"prod{number}" for number in range(3)])
         self.servers: list[GuideServer] = []
         self.gateways: tuple[int, ...] = (0, 1)
-        self.host, self.name, self.credentials = "127.0.0.1", "", Credentials(USERNAME, PASSWORD)
-        self.numbers, self.deleted_until_ns = count(10_000), 0
+        self.host = "127.0.0.1"
+        self.name = ""
+        self.credentials = Credentials(USERNAME, PASSWORD)
+        self.numbers = count(10_000)
+        self.deleted_until_ns = 0
         self.fleet = Fleet(self.watch, Mock())
 
     def teardown(self) -> None:
@@ -144,7 +148,8 @@ class _Week(RuleBasedStateMachine):
     @rule(hours=st.sampled_from([0, 14]), meanwhile=MEANWHILE, crashes=st.booleans(), expires=st.booleans())
     @step
     async def restart(self, hours: int, meanwhile: set[str], crashes: bool, expires: bool) -> None:
-        journal, unended = self.journal, self.folder.with_name("unended")
+        journal = self.journal
+        unended = self.folder.with_name("unended")
         with closing(sqlite3.connect(journal)) as source, closing(sqlite3.connect(unended)) as target:
             source.backup(target)
         await self.fleet.end()
@@ -180,8 +185,10 @@ class _Week(RuleBasedStateMachine):
     async def edit_addresses(self, gateways: tuple[int, ...], host: str) -> None:
         # Without a name, a common address is all that leads to a history.
         if self.name or {*self.gateways} & {*gateways}:
-            only_adds, monitor = host == self.host and {*self.gateways} <= {*gateways}, self.monitor
-            self.gateways, self.host = gateways, host
+            only_adds = host == self.host and {*self.gateways} <= {*gateways}
+            monitor = self.monitor
+            self.gateways = gateways
+            self.host = host
             await self.connect()
             assert self.monitor is monitor or not only_adds, "adding a gateway has made a gap"
 
@@ -197,7 +204,8 @@ class _Week(RuleBasedStateMachine):
     @rule()
     @step
     async def turn_snapshots_off_and_on(self) -> None:
-        monitor, topics = self.monitor, self.monitor.topics
+        monitor = self.monitor
+        topics = self.monitor.topics
         monitor.subscribe(topics - {Topic.SNAPSHOT})
         await until(lambda: any(span.until_ns is None for span in monitor.state.off_spans))
         await until(partial(self.sends_snapshots, is_on=False))
@@ -231,7 +239,8 @@ class _Week(RuleBasedStateMachine):
     @step
     async def start_while_a_node_is_blank(self) -> None:
         """It responds first, with another name and no peers."""
-        journal, (blank, other) = self.journal, self.servers
+        journal = self.journal
+        (blank, other) = self.servers
         await self.fleet.end()
         blank.status = _Cluster(["default", "unused"], term=2).status(0) | {"peers": []}
         await other.stop()
@@ -261,7 +270,8 @@ class _Week(RuleBasedStateMachine):
         """Another cluster is open for a moment, with a clock that is a year ahead, and the laptop sleeps for 2 h."""
         await self.fleet.end()
         started_ns = self.now_ns() + round(365 * DAY_S * NS)
-        config, path = ClusterConfig("other", parse_addresses("other:1"), Credentials()), self.folder / "other.journal"
+        config = ClusterConfig("other", parse_addresses("other:1"), Credentials())
+        path = self.folder / "other.journal"
         appender = JournalAppender(path, describe_run(config, started_ns))
         await appender.open()
         monitor = Monitor(config, now_ns=lambda: started_ns, rng=Random(1), appender=appender)
@@ -313,7 +323,8 @@ class _Week(RuleBasedStateMachine):
 
     async def send_messages(self) -> str:
         """Send a snapshot and an error, and return the text of the error."""
-        server, number = self.servers[self.gateways[0]], next(self.numbers)
+        server = self.servers[self.gateways[0]]
+        number = next(self.numbers)
         if self.cluster.seen:
             self.cluster.sent |= dict.fromkeys((f"index {number}", f"failure {number}"), self.now_ns())
         await server.push("snapshot", {"index": number, "term": self.cluster.term})
@@ -321,13 +332,15 @@ class _Week(RuleBasedStateMachine):
         return f"failure {number}"
 
     def knows_cluster(self) -> bool:
-        state, cluster = self.monitor.state, self.cluster
+        state = self.monitor.state
+        cluster = self.cluster
         is_current = (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
         is_compared = state.last_seen is None and {*cluster.members} <= state.members.keys()
         return is_current and is_compared and self.connected() == len(self.gateways)
 
     async def settle(self) -> None:
-        cluster, begun_ns = self.cluster, self.now_ns()
+        cluster = self.cluster
+        begun_ns = self.now_ns()
         await until(self.knows_cluster)
         facts = {f"became leader, term {cluster.term}", *(f"{node} was added" for node in cluster.members)}
         if cluster.seen and self.deleted_until_ns < cluster.seen_ns:
@@ -351,7 +364,8 @@ class _Week(RuleBasedStateMachine):
             assert at_ns < self.deleted_until_ns or sum(words in text for text in changes) == 1, (words, changes)
 
     def exported(self) -> list[str]:
-        path, request = self.folder.with_name("rows.jsonl"), ExportRequest(Format.EVENTS, self.now_ns())
+        path = self.folder.with_name("rows.jsonl")
+        request = ExportRequest(Format.EVENTS, self.now_ns())
         write_export(path, EventSource(self.journal), request, progress=Mock())
         return [line["summary"] for line in map(json.loads, path.read_text("utf-8").splitlines()) if "kind" in line]
 

@@ -28,7 +28,8 @@ PASSWORD = "correct horse battery"
 def proxy(name: str, gateway: str, certificate: str, folder: Path) -> Iterator[int]:
     """Yield the port of a proxy. Only the ports and the path of the certificate differ from the how-to."""
     (text,) = re.findall(rf"## {name}\n\n```\w+\n(.*?)```", HOW_TO.read_text("utf-8"), re.DOTALL | re.IGNORECASE)
-    port, file = free_port(), folder / "proxy.conf"
+    port = free_port()
+    file = folder / "proxy.conf"
     text = re.sub(r":?8443", f"127.0.0.1:{port}", text).replace("/etc/ssl/private/helios.pem", certificate)
     text = text.replace("127.0.0.1:8080", gateway.removeprefix("http://"))
     if name == "nginx":
@@ -60,7 +61,8 @@ def test_configuration_of_the_how_to_passes_on_login_and_websocket(name: str, sh
         cli.main(["user", "add", "ada", "--role=admin", f"--password-file={password}", f"--accounts={accounts}"]) == 0
     )
     config.write_text(f"[server]\nbehind_proxy = true\nallowed_hosts = ['localhost']\n[accounts]\nfile = '{accounts}'")
-    authority, shell.environment["HELIOS_PASSWORD"] = trustme.CA(), PASSWORD
+    authority = trustme.CA()
+    shell.environment["HELIOS_PASSWORD"] = PASSWORD
     certificate = pem_file(authority.issue_cert("localhost").private_key_and_cert_chain_pem)
     (folder := tmp_path / name).mkdir()
     with gateway_process("--config", str(config)) as gateway, proxy(name, gateway, certificate, folder) as port:

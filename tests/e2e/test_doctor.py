@@ -31,13 +31,16 @@ KILLED = FAILING.replace('raise LookupError("hunter2")', "import ctypes; ctypes.
 def test_doctor_works_without_qt_and_without_a_display(tmp_path: Path) -> None:
     code, out, err = run(["-c", WITHOUT_QT, "doctor", "--json"], {}, tmp_path)
     steps = {record["step"]: record["outcome"] for record in map(json.loads, out.splitlines())}
-    assert (code, err) == (0, "")
-    assert (steps["windows"], steps["settings"]) == ("note", "ok")
+    assert code == 0
+    assert err == ""
+    assert steps["windows"] == "note"
+    assert steps["settings"] == "ok"
 
 
 def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tmp_path: Path) -> None:
     code, out, err = run(["-c", FAILING], {}, tmp_path)
-    assert (code, out) == (1, "")
+    assert code == 1
+    assert out == ""
     assert err.count("\n") == 1
     assert "LookupError" in err
     log = tmp_path / LOG

@@ -155,14 +155,17 @@ def test_check_config_accepts_a_valid_configuration(machine: Machine) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         file = machine.write(f"[server]\nport = {taken.getsockname()[1]}\n")
         done = machine.run("--config", file, "--check-config")
-    assert (done.returncode, done.stdout, done.stderr) == (0, f"helios-gateway: {file} is valid\n", "")
+    assert done.returncode == 0
+    assert done.stdout == f"helios-gateway: {file} is valid\n"
+    assert done.stderr == ""
 
 
 def test_invalid_configuration_prints_one_line_and_exits_with_2(machine: Machine) -> None:
     file = machine.write("[server]\nprot = 8080\n")
     for arguments in (("--config", file, "--check-config"), ("--config", file)):
         done = machine.run(*arguments)
-        assert (done.returncode, done.stdout) == (2, "")
+        assert done.returncode == 2
+        assert done.stdout == ""
         assert done.stderr == f"helios-gateway: {file}, line 2: Unknown key “prot”; did you mean “port”?\n"
 
 
@@ -266,7 +269,9 @@ async def test_json_logs_have_one_object_per_line_and_no_secrets(machine: Machin
     records = [json.loads(line) for line in process.lines]
     assert all({"at", "level", "logger", "message"} <= set(record) for record in records)
     asked = next(record for record in records if record.get("path") == "/nowhere")
-    assert (asked["method"], asked["status"], asked["remote"]) == ("GET", 404, "127.0.0.1")
+    assert asked["method"] == "GET"
+    assert asked["status"] == 404
+    assert asked["remote"] == "127.0.0.1"
     written = "".join(process.lines).replace("admin/admin123", "")
     for secret in (token, token[-20:], "admin123", "-secret", "token="):
         assert secret not in written

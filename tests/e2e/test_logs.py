@@ -31,10 +31,13 @@ def logs(shell: Shell, tmp_path: Path) -> list[str]:
 def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     done = shell.run("incidents", "--json", *logs)
     incident, warning = map(json.loads, done.stdout.splitlines())  # no two stops are 30 s apart
-    assert (warning["type"], warning["node_id"], warning["count"]) == ("log_warning", "cp2", 2)
+    assert warning["type"] == "log_warning"
+    assert warning["node_id"] == "cp2"
+    assert warning["count"] == 2
     assert done.returncode == 0
     stops = [fault for fault in incident["faults"] if fault["cause"] == "stopped"]
-    assert (stops[0]["node_id"], stops[0]["since"][:21]) == ("cp2", "2026-12-25T18:32:25.1")
+    assert stops[0]["node_id"] == "cp2"
+    assert stops[0]["since"][:21] == "2026-12-25T18:32:25.1"
     assert {stop["node_id"] for stop in stops} == {"cp1", "cp2", "cp3"}
     assert " for 12 to " in incident["summary"]
     assert done.stderr.count("log lines from 3 files") == 1
@@ -115,5 +118,6 @@ def test_standard_input_is_read(logs: list[str], tmp_path: Path) -> None:
 def test_what_is_no_log_gets_a_sentence(shell: Shell, tmp_path: Path, name: str, words: str) -> None:
     (tmp_path / "notes.txt").write_text("Call the network team.\n", encoding="utf-8")
     done = shell.run("incidents", str(tmp_path / name))
-    assert (done.returncode, done.stdout) == (1, "")
+    assert done.returncode == 1
+    assert done.stdout == ""
     assert words in done.stderr

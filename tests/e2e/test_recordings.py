@@ -97,7 +97,8 @@ def test_full_disk_is_reported_and_the_recording_is_readable(shell: Shell, tmp_p
 
 
 def test_new_files_are_private_with_any_umask(shell: Shell, tmp_path: Path) -> None:
-    recording, table = tmp_path / "new.helios", tmp_path / "new.csv"
+    recording = tmp_path / "new.helios"
+    table = tmp_path / "new.csv"
     open_to_all = partial(os.umask, 0)
     assert shell.run_for(1, "record", "--demo", "--force", "--out", str(recording), before=open_to_all).returncode == 0
     # An export has no chmod of its own, so its mode is that of its creation.

@@ -98,7 +98,8 @@ def test_page_fits_every_screen_width(recorded: tuple[Path, str], tmp_path: Path
 
 def test_page_is_drawn_and_printed_on_few_pages(recorded: tuple[Path, str], tmp_path: Path) -> None:
     report, _stopped = recorded
-    picture, paper = tmp_path / "report.png", tmp_path / "report.pdf"
+    picture = tmp_path / "report.png"
+    paper = tmp_path / "report.pdf"
     chromium(tmp_path, f"--screenshot={picture}", "--window-size=1280,1600", report.as_uri())
     assert struct.unpack(">II", picture.read_bytes()[16:24]) == (1280, 1600)
     assert picture.stat().st_size > 50_000

@@ -50,7 +50,8 @@ def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: 
             _out, err = process.communicate(timeout=DEADLINE_S)
         finally:
             process.kill()
-    assert (process.returncode, err) == (code, b"")
+    assert process.returncode == code
+    assert err == b""
 
 
 TWICE = """
@@ -72,4 +73,5 @@ asyncio.run(main())
 @posix_processes
 def test_repeated_sigterm_lets_a_command_finish_its_files() -> None:
     ended = subprocess.run([sys.executable, "-c", TWICE], capture_output=True, text=True, timeout=DEADLINE_S)
-    assert (ended.stdout, ended.stderr) == ("finished\n", "")
+    assert ended.stdout == "finished\n"
+    assert ended.stderr == ""

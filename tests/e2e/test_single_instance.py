@@ -55,7 +55,9 @@ def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, da
     with running(shell, "--demo") as first:
         wait_until(lambda: is_connected(shell))
         second = start_again(shell, "http://127.0.0.1:9")
-        assert (second.returncode, second.stdout, second.stderr) == (0, "", PASSED_ON)
+        assert second.returncode == 0
+        assert second.stdout == ""
+        assert second.stderr == PASSED_ON
         wait_until(lambda: any("opening what another start asked for" in log for log in logs(shell)))
         assert first.poll() is None
         assert next(data.glob("*.socket")).stat().st_mode & 0o077 == 0

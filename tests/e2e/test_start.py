@@ -84,4 +84,5 @@ def test_closed_pipe_is_not_an_error(option: str) -> None:
     os.close(reader)
     with os.fdopen(writer, "wb") as pipe:
         done = subprocess.run([sys.executable, "-m", "helios_desktop", option], stdout=pipe, stderr=subprocess.PIPE)
-    assert (done.returncode, done.stderr) == (0, b"")
+    assert done.returncode == 0
+    assert done.stderr == b""

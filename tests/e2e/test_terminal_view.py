@@ -54,7 +54,8 @@ class PseudoTerminal:
     """The user's side of the terminal of a process."""
 
     def __init__(self, keyboard: int, process: subprocess.Popen[bytes]) -> None:
-        self.keyboard, self.process = keyboard, process
+        self.keyboard = keyboard
+        self.process = process
         self.output = b""
         self._seen = 0
 

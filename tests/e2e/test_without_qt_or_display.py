@@ -57,7 +57,8 @@ sys.exit(main(sys.argv[2:]))
 )
 def test_window_names_the_missing_system_library(tmp_path: Path, display: str, library: str, package: str) -> None:
     code, _, err = run(["-c", WITH_LIBRARIES, library], {display: ":99", "PATH": ""}, tmp_path)
-    assert (code, err.count("\n")) == (1, 1)
+    assert code == 1
+    assert err.count("\n") == 1
     assert f"missing: {library}." in err
     assert f"apt-get install --yes --no-install-recommends {package} " in err
 
@@ -81,14 +82,16 @@ def test_window_without_display_suggests_alternatives(tmp_path: Path) -> None:
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop", "docter"], {}, tmp_path)
-    assert (code, "“doctor”" in err) == (1, True)
+    assert code == 1
+    assert ("“doctor”" in err) is True
 
 
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: Path) -> None:
     endpoint = {"ETCDCTL_ENDPOINTS": "http://no-such-host.invalid:1", "RES_OPTIONS": "timeout:1 attempts:1"}
     code, _, err = run(["-m", "helios_desktop", "etcd"], endpoint, tmp_path)
-    assert (code, "no-such-host" in err) == (3, True)
+    assert code == 3
+    assert ("no-such-host" in err) is True
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11 and Wayland")
@@ -106,7 +109,8 @@ def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: P
 )
 def test_unreachable_display_is_an_error_and_not_a_crash(tmp_path: Path, displays: dict[str, str]) -> None:
     code, _, err = run(["-c", WITH_LIBRARIES, ""], displays, tmp_path)
-    assert (code, err.count("\n")) == (1, 1)
+    assert code == 1
+    assert err.count("\n") == 1
     assert "Cannot connect to the display :32123" in err
     _, out, _ = run(["-c", WITH_LIBRARIES, "", "doctor"], displays, tmp_path)
     assert "Cannot connect to the display :32123" in out
@@ -163,7 +167,8 @@ def test_screenshot_needs_no_display(tmp_path: Path) -> None:
     code, _, _ = run(program, {"QT_QPA_PLATFORM": ""}, tmp_path)  # empty is the same as not set
     assert code == 0
     header = picture.read_bytes()[16:24]
-    assert (int.from_bytes(header[:4]), int.from_bytes(header[4:])) == (1000, 700)
+    assert int.from_bytes(header[:4]) == 1000
+    assert int.from_bytes(header[4:]) == 700
 
 
 PRINT_HEADLINE_AND_FONTS = """
@@ -190,13 +195,15 @@ main(sys.argv[1:])
 @needs_qt
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
-    assert (code, out) == (0, "Watch a Helios cluster\n['Inter']\n")
+    assert code == 0
+    assert out == "Watch a Helios cluster\n['Inter']\n"
 
 
 @needs_qt
 def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS, "--demo"], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
-    assert (code, out.splitlines()[0]) == (0, "Starting the demo…")
+    assert code == 0
+    assert out.splitlines()[0] == "Starting the demo…"
 
 
 @needs_qt

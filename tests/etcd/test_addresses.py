@@ -24,7 +24,8 @@ from helios_desktop.etcd.distributions import DISTRIBUTIONS
 )
 def test_endpoint_is_etcd_by_its_port_and_can_be_read_back(text: str, without_files: str, with_files: str) -> None:
     address = parse_address(text)
-    assert (str(address), str(*with_tls([address], Tls("ca.crt")))) == (without_files, with_files)
+    assert str(address) == without_files
+    assert str(*with_tls([address], Tls("ca.crt"))) == with_files
     assert parse_address(without_files) == address
 
 

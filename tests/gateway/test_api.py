@@ -85,7 +85,8 @@ async def test_messages_of_the_guide_arrive_as_given_and_unmarked(gateway: NodeG
     assert [message["type"] for message in messages] == ["status", "latency", *PUBLISHED]
     for message in messages:
         assert message["data"] == EXAMPLES[message["type"]]
-        assert ("inferred" in message, message["simulated"]) == (False, False)
+        assert ("inferred" in message) is False
+        assert message["simulated"] is False
 
 
 @pytest.mark.parametrize(
@@ -158,7 +159,8 @@ def test_node_does_not_have_to_know_its_total_uptime() -> None:
 
 @pytest.mark.slow
 async def test_threads_publish_in_order_while_a_function_waits() -> None:
-    is_free, is_called = threading.Event(), threading.Event()
+    is_free = threading.Event()
+    is_called = threading.Event()
 
     def latency() -> None:
         is_called.set()
@@ -197,7 +199,8 @@ async def test_last_message_arrives_before_the_gateway_ends_and_later_ones_are_d
 
 async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
     authority = trustme.CA()
-    server, trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     authority.issue_cert("127.0.0.1").configure_cert(server)
     authority.configure_trust(trusting)
     with node_gateway(tls=server, admins={}, viewers={"bob": PASSWORD}) as gateway:
@@ -405,7 +408,8 @@ async def test_sidecar_serves_nomad_with_only_the_gateway_installed(python_of_a_
         try:
             async with client((await sidecar.stdout.readline()).decode().split()[-1], user="admin") as connected:
                 status = (await received(connected, "status"))["data"]
-                assert (status["node_id"], status["peers"]) == ("127.0.1.1:4647", ["127.0.1.2:4647", "127.0.1.3:4647"])
+                assert status["node_id"] == "127.0.1.1:4647"
+                assert status["peers"] == ["127.0.1.2:4647", "127.0.1.3:4647"]
                 await nomad.close()
                 assert (await received(connected, "error"))["data"] == EXAMPLES["error"]
         finally:

@@ -48,14 +48,16 @@ def test_node_publishes_its_candidacy_and_restores_its_snapshot(node: Any, tmp_p
     node.gateway.publish = published.__setitem__
     node.state_changed(0, 1)
     assert published["state_change"] == {"old_state": "Follower", "new_state": "Candidate", "term": 1}
-    path, raft_data = tmp_path / "snapshot", ((b"", 40, 3),)
+    path = tmp_path / "snapshot"
+    raft_data = ((b"", 40, 3),)
     node.counter.set(7, _doApply=True)
     started_s = time.monotonic()
     node.write_snapshot(path, raft_data)
     assert 0 <= published["snapshot"]["duration_ms"] <= (time.monotonic() - started_s) * 1000
     assert published["snapshot"].items() >= {"index": 40, "term": 3, "size_bytes": path.stat().st_size}.items()
     node.counter.set(0, _doApply=True)
-    assert (node.read_snapshot(path), node.counter.get()) == (raft_data, 7)
+    assert node.read_snapshot(path) == raft_data
+    assert node.counter.get() == 7
 
 
 def test_killed_node_is_reported_and_started_again_only_on_request(
@@ -66,7 +68,8 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
         return re.findall(r"node1 (is process|has ended)", capsys.readouterr().out)
 
     on_ctrl_c = signal.getsignal(signal.SIGINT)
-    supervisor, (address,) = example.Supervisor(cluster), cluster.names
+    supervisor = example.Supervisor(cluster)
+    (address,) = cluster.names
     try:
         assert [check(), check()] == [["is process"], []]
         assert signal.getsignal(signal.SIGINT) is on_ctrl_c
@@ -76,14 +79,17 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
         supervisor.running[address].join()
         assert [check(), check()] == [["has ended"], []]
         supervisor.request_start()
-        assert (check(), supervisor.sessions[address]) == (["is process"], 2)
+        assert check() == ["is process"]
+        assert supervisor.sessions[address] == 2
     finally:
         supervisor.kill_all()
     assert supervisor.running[address].exitcode == -signal.SIGKILL
 
 
 def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    now_s, network, delivered = 100.0, list[Any](), list[str]()
+    now_s = 100.0
+    network = list[Any]()
+    delivered = list[str]()
     monkeypatch.setattr(example, "time", SimpleNamespace(monotonic=lambda: now_s))
     monkeypatch.setattr(example.TimedTransport, "totals", {})
     monkeypatch.setattr(example.TCPTransport, "send", lambda _self, _node, message: network.append(message))
@@ -101,7 +107,8 @@ def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, mo
         now_s += took_s
         carry(follower, "next_node_idx", leader)
     totals = {"count": 3, "avg_value_ms": 500, "min_value_ms": 250, "max_value_ms": 750}
-    assert (node.latency(), delivered) == ({"aggregated": {"append_entries": totals}}, ["next_node_idx"] * 4)
+    assert node.latency() == {"aggregated": {"append_entries": totals}}
+    assert delivered == ["next_node_idx"] * 4
 
 
 @pytest.mark.slow
@@ -123,7 +130,8 @@ async def test_printed_commands_work_and_a_closed_terminal_leaves_nothing_behind
         assert await running.process.wait() == 0
         with pytest.raises(ProcessLookupError):
             os.kill(running.pids["node1"], 0)
-    assert ("Traceback" in running.output, await asyncio.to_thread(os.listdir, tmp_path)) == (False, [])
+    assert ("Traceback" in running.output) is False
+    assert await asyncio.to_thread(os.listdir, tmp_path) == []
 
 
 @pytest.mark.slow

@@ -124,7 +124,8 @@ async def test_gateway_stops_without_waiting_for_close_frames() -> None:
             url = served.url
         assert loop.time() - before < 10.0  # for which aiohttp would wait for the answer to a close frame
         frame = await ws.receive(timeout=60)
-        assert (frame.type, frame.data) == (aiohttp.WSMsgType.CLOSE, 1001)
+        assert frame.type == aiohttp.WSMsgType.CLOSE
+        assert frame.data == 1001
         assert not await is_open(url)
 
 
@@ -190,7 +191,8 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
         assert await is_open(line.split()[-1])
     process.send_signal(number)
     _, result = await asyncio.wait_for(process.communicate(), 60)
-    assert (process.returncode, result) == (0, b"")
+    assert process.returncode == 0
+    assert result == b""
 
 
 @pytest.mark.slow
@@ -213,7 +215,8 @@ async def test_closed_standard_output_does_not_stop_the_command() -> None:
             assert process.returncode is None
     process.send_signal(signal.SIGTERM)
     _, result = await asyncio.wait_for(process.communicate(), 60)
-    assert (process.returncode, result) == (0, b"")
+    assert process.returncode == 0
+    assert result == b""
 
 
 @pytest.mark.slow
@@ -257,4 +260,5 @@ sys.exit(main(["--port", "0"]))
         sys.executable, "-c", program, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.PIPE
     )
     result = await asyncio.wait_for(process.communicate(), 60)
-    assert (process.returncode, result) == (0, (b"", b""))
+    assert process.returncode == 0
+    assert result == (b"", b"")

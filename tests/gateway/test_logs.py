@@ -13,7 +13,8 @@ from tests.support.programs import import_uvloop
 
 def record(message: str, *args: object, **facts: Any) -> logging.LogRecord:
     made = logging.LogRecord("helios_gateway.websocket.hub", logging.WARNING, __file__, 1, message, args, None)
-    made.created, made.msecs = 1_800_000_000.25, 250.0
+    made.created = 1_800_000_000.25
+    made.msecs = 250.0
     if facts:
         setattr(made, logs.EXTRA_FIELDS, facts)
     return made
@@ -56,7 +57,8 @@ def test_clients_cannot_forge_log_lines(form: logging.Formatter) -> None:
 def test_reconfigured_log_has_one_handler_of_ours() -> None:
     logs.reset()  # a service that an earlier test has reloaded leaves its handler
     root = logging.getLogger()
-    before, level = root.handlers[:], root.level
+    before = root.handlers[:]
+    level = root.level
     try:
         logs.configure("info", "text")
         logs.configure("error", "json")

@@ -109,7 +109,8 @@ def test_packages_use_the_tested_dependency_versions() -> None:
     def pins(lock: Path) -> set[str]:
         return set(re.findall(r"^\S+==[^\s;]+", lock.read_text(), re.MULTILINE))
 
-    tested, locks = pins(ROOT / "requirements.lock"), ROOT / "packaging"
+    tested = pins(ROOT / "requirements.lock")
+    locks = ROOT / "packaging"
     only_to_build = {"altgraph", "macholib", "nfpm", "pefile", "pyinstaller", "pyinstaller-hooks-contrib", "setuptools"}
     assert pins(locks / "app.lock") < tested
     assert pins(locks / "test.lock") < tested

@@ -43,7 +43,9 @@ def test_demo_continues_without_qt(capsys: pytest.CaptureFixture[str], manager: 
     add_manager(manager)
     assert system_check.main("demo") is None
     out, err = capsys.readouterr()
-    assert (out, f"sudo {manager} " in err, err.endswith(f"{packages}\n")) == ("", True, True)
+    assert out == ""
+    assert (f"sudo {manager} " in err) is True
+    assert err.endswith(f"{packages}\n") is True
 
 
 def test_root_installs_what_is_missing(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:

@@ -55,7 +55,8 @@ def scene_lines(*parts: QWidget) -> list[str]:
 
 def check_text(name: str, lines: list[str]) -> None:
     """Fail unless these lines are stored under this name."""
-    path, text = _FOLDER / f"{name}.txt", "".join(f"{line}\n" for line in lines)
+    path = _FOLDER / f"{name}.txt"
+    text = "".join(f"{line}\n" for line in lines)
     if _IS_RENEWING:
         path.write_text(text, "utf-8")
     assert text == path.read_text("utf-8"), name
@@ -65,7 +66,8 @@ def check_picture(name: str, image: QImage) -> None:
     """Fail unless a picture like this one is stored under this name."""
     if _IS_RENEWING:
         image.save(str(_FOLDER / f"{name}.png"))
-    new, stored = _pixels(image), _pixels(QImage(str(_FOLDER / f"{name}.png")))
+    new = _pixels(image)
+    stored = _pixels(QImage(str(_FOLDER / f"{name}.png")))
     assert new.shape == stored.shape, name
     odd = np.argwhere(_unmatched(new, stored) | _unmatched(stored, new))
     assert len(odd) <= _ODD_PIXELS, f"{name} differs between (y, x) = {odd.min(axis=0)} and {odd.max(axis=0)}"
@@ -97,9 +99,10 @@ def _lines(widget: QWidget) -> Iterator[str]:
         yield _joined(type(widget).__name__, *texts, widget.property("kind"), *filter(states.get, states))
     if isinstance(widget, QAbstractItemView):
         yield from _rows(widget)
-    for action in widget.actions() if isinstance(widget, QMenu) else ():
-        marks = action.isCheckable() and f"checked: {action.isChecked()}", not action.isEnabled() and "disabled"
-        yield f"  {_joined(action.text() or '---', *marks)}"
+    if isinstance(widget, QMenu):
+        for action in widget.actions():
+            marks = action.isCheckable() and f"checked: {action.isChecked()}", not action.isEnabled() and "disabled"
+            yield f"  {_joined(action.text() or '---', *marks)}"
     children = widget.findChildren(QWidget, options=Qt.FindChildOption.FindDirectChildrenOnly)
     for child in (child for child in children if not child.isWindow()):
         yield from (f"  {line}" if any(texts) else line for line in _lines(child))

@@ -56,8 +56,11 @@ class Visit:
         for left_over in QApplication.topLevelWidgets():  # it would count as the effect of every click
             left_over.hide()
         self._tasks_before = asyncio.all_tasks()
-        self._summary, self._topics = fake, fake.monitor.topics
-        self._host, self._demo, self._stopped = FakeHost(folder), FakeDemo(), list[object]()
+        self._summary = fake
+        self._topics = fake.monitor.topics
+        self._host = FakeHost(folder)
+        self._demo = FakeDemo()
+        self._stopped = list[object]()
         self._host.saved_clusters.save(PROFILES[0])
         self._settings = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat)
         self._stack = AsyncExitStack()
@@ -70,8 +73,10 @@ class Visit:
 
     async def enter(self, state: str) -> None:
         """Bring the window to one of `STATES`. Filters and settings stay as the clicks have left them."""
-        window, monitor = self.window, self._summary.monitor
-        navigator, panels = window.view.navigator, window.panels
+        window = self.window
+        monitor = self._summary.monitor
+        navigator = window.view.navigator
+        panels = window.panels
         if window.command_controller.palette.isVisible():
             user.press(window, "Esc")
         if state == "start":
@@ -131,7 +136,9 @@ class Visit:
 
     def look(self) -> tuple[QImage, object]:
         """Return what the user sees, without hover and focus, which a dead control gets too. Fields keep it."""
-        window, host, monitor = self.window, self._host, self._summary.monitor
+        window = self.window
+        host = self._host
+        monitor = self._summary.monitor
         if (focused := QApplication.focusWidget()) is not None and not isinstance(focused, QLineEdit):
             focused.clearFocus()
         QApplication.sendEvent(window.windowHandle(), QEvent(QEvent.Type.Leave))
@@ -221,7 +228,8 @@ async def dead_controls(
         return made
 
     async def click_all(*states: str, only: str = "") -> list[str]:
-        dead, clicked = [], set[str]()
+        dead = []
+        clicked = set[str]()
         for state in states:
             if state == "fault":
                 await cluster.fault(Stop(first))

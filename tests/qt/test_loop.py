@@ -39,7 +39,8 @@ def test_the_exit_code_is_what_main_returns() -> None:
             await asyncio.sleep(0)
             return 7
     """)
-    assert (ended.returncode, ended.stderr) == (7, "")
+    assert ended.returncode == 7
+    assert ended.stderr == ""
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 0)])
@@ -54,7 +55,9 @@ def test_signal_cancels_main_and_runs_its_cleanup(number: signal.Signals, code: 
                 await asyncio.sleep(0)
                 print("left cleanly")
     """)
-    assert (ended.returncode, ended.stdout, ended.stderr) == (code, "left cleanly\n", "")
+    assert ended.returncode == code
+    assert ended.stdout == "left cleanly\n"
+    assert ended.stderr == ""
 
 
 def test_objects_that_only_the_garbage_collector_frees_do_not_keep_the_process_from_ending() -> None:
@@ -70,7 +73,8 @@ def test_objects_that_only_the_garbage_collector_frees_do_not_keep_the_process_f
             gc.set_threshold(1)
             return 7
     """)
-    assert (ended.returncode, ended.stderr) == (7, "")
+    assert ended.returncode == 7
+    assert ended.stderr == ""
 
 
 @pytest.mark.skipif(IS_WINDOWS, reason="Windows has no X server")
@@ -84,7 +88,9 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
             finally:
                 await asyncio.to_thread(print, "left cleanly")
     """)
-    assert (ended.returncode, ended.stdout, ended.stderr) == (1, "left cleanly\n", "")
+    assert ended.returncode == 1
+    assert ended.stdout == "left cleanly\n"
+    assert ended.stderr == ""
 
 
 def test_logout_is_accepted_only_after_the_cleanup() -> None:
@@ -150,7 +156,9 @@ def test_repeated_signal_does_not_interrupt_the_cleanup(name: str) -> None:
                 await asyncio.sleep(0.1)
                 print("left cleanly")
     """)
-    assert (ended.returncode, ended.stdout, ended.stderr) == (0, "left cleanly\n", "")
+    assert ended.returncode == 0
+    assert ended.stdout == "left cleanly\n"
+    assert ended.stderr == ""
 
 
 @posix_processes
@@ -166,7 +174,8 @@ def test_signal_ends_the_process_although_the_cleanup_hangs() -> None:
             finally:
                 await asyncio.Event().wait()
     """)
-    assert (ended.returncode, ended.stderr) == (130, "")
+    assert ended.returncode == 130
+    assert ended.stderr == ""
 
 
 def test_a_thread_may_run_a_loop_of_its_own() -> None:
@@ -176,7 +185,8 @@ def test_a_thread_may_run_a_loop_of_its_own() -> None:
                 return 5
             return await asyncio.to_thread(asyncio.run, answer())
     """)
-    assert (ended.returncode, ended.stderr) == (5, "")
+    assert ended.returncode == 5
+    assert ended.stderr == ""
 
 
 def test_exception_in_a_slot_reaches_the_exception_handler() -> None:
@@ -192,11 +202,13 @@ def test_exception_in_a_slot_reaches_the_exception_handler() -> None:
             print(await failure)
             return 0
     """)
-    assert (ended.returncode, ended.stdout) == (0, "from a slot\n")
+    assert ended.returncode == 0
+    assert ended.stdout == "from a slot\n"
 
 
 async def test_ready_callbacks_run_in_order_unless_cancelled(qapp: QApplication) -> None:
-    loop, seen = asyncio.get_running_loop(), list[int]()
+    loop = asyncio.get_running_loop()
+    seen = list[int]()
     cancelled = loop.call_soon(seen.append, 0)
     loop.call_soon(seen.append, 1)
     loop.call_soon(loop.call_soon, seen.append, 3)
@@ -215,7 +227,8 @@ async def test_a_timer_never_ends_early(qapp: QApplication, delay_s: float) -> N
 
 
 async def test_callbacks_run_while_one_of_them_runs_qts_loop(qapp: QApplication) -> None:
-    loop, seen = asyncio.get_running_loop(), list[str]()
+    loop = asyncio.get_running_loop()
+    seen = list[str]()
 
     def nest() -> None:
         inner = QEventLoop()

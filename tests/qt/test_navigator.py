@@ -64,7 +64,8 @@ async def test_selected_time_shows_the_past_while_live_goes_on(past: MainWindow,
 @pytest.mark.slow
 async def test_a_selected_time_is_marked_in_words_and_in_colour(past: MainWindow) -> None:
     header = past.panels.header
-    assert (header.badge.text(), header.time.text()) == ("DEMO", "as it was at 22:15:02")
+    assert header.badge.text() == "DEMO"
+    assert header.time.text() == "as it was at 22:15:02"
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
 
@@ -89,7 +90,8 @@ async def test_selection_stays_at_another_time_but_not_in_another_cluster(
     window: MainWindow, fake: FakeCluster
 ) -> None:
     def chosen() -> tuple[int | None, str]:
-        panel, shown = window.panels.timeline, window.panels.inspector.shown
+        panel = window.panels.timeline
+        shown = window.panels.inspector.shown
         row = panel.rows.current
         return row.event if row else None, "" if shown is None else shown.type
 
@@ -144,7 +146,8 @@ async def test_selected_time_stays_when_a_new_monitor_records_the_same_journal(
     assert cluster is not None
     cluster.monitor = successor
     past.view.navigator.follow_clusters([cluster])
-    assert (past.view.now_ns, past.view.live) == (fake.now_ns - 30 * NS, successor)
+    assert past.view.now_ns == fake.now_ns - 30 * NS
+    assert past.view.live == successor
     choose_action(past.commands["view.live"])
     assert past.view.source is successor
 
@@ -162,7 +165,8 @@ async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: Ma
     press(past, "Ctrl+Shift+A")
     assert past.view.is_covered
     press(past, "Ctrl+Shift+A")
-    assert (past.view.is_covered, past.view.now_ns) == (False, fake.now_ns - 30 * NS)
+    assert past.view.is_covered is False
+    assert past.view.now_ns == fake.now_ns - 30 * NS
 
 
 @pytest.mark.slow
@@ -173,7 +177,8 @@ async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster
     def is_open() -> bool:
         return str(path) in map(os.path.realpath, Path("/proc/self/fd").iterdir())
 
-    incident, navigator = write_example(path := tmp_path / "example.helios"), Navigator()
+    incident = write_example(path := tmp_path / "example.helios")
+    navigator = Navigator()
     navigator.open_file(await open_replay(path, fake.monitor.config))
     navigator.select_time(incident.worst_ns)
     await until(is_open)
@@ -201,13 +206,16 @@ async def test_what_has_just_happened_can_be_selected_before_it_is_saved(fake: F
 
 @pytest.mark.slow
 async def test_arrow_keys_select_a_time_and_leave_the_range(past: MainWindow) -> None:
-    view, graphs = past.view, drawn(past.panels.charts)
+    view = past.view
+    graphs = drawn(past.panels.charts)
     graphs.setFocus()
     past.pacer.refresh()
-    before_ns, visible = view.now_ns, graphs.visible_ns()
+    before_ns = view.now_ns
+    visible = graphs.visible_ns()
     QTest.keyClick(graphs, Qt.Key.Key_Left)
     await arrived(past)
-    assert (view.now_ns < before_ns, drawn(graphs).visible_ns()) == (True, visible)
+    assert (view.now_ns < before_ns) is True
+    assert drawn(graphs).visible_ns() == visible
 
 
 @pytest.mark.slow
@@ -246,8 +254,12 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
                 click(button)
     press(past, "Ctrl+R")
     assert past.view.replay is not None
-    assert (fake.monitor.asked, fake.monitor.reconnects, fake.monitor.disconnects) == ([], 0, 0)
-    assert (demo.faults, host.configs, host.demos) == ([], [], 0)
+    assert fake.monitor.asked == []
+    assert fake.monitor.reconnects == 0
+    assert fake.monitor.disconnects == 0
+    assert demo.faults == []
+    assert host.configs == []
+    assert host.demos == 0
 
 
 @pytest.mark.slow

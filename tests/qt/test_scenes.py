@@ -37,7 +37,8 @@ def report(fake: FakeCluster, seconds: int, leader: str = "node2", slow_ms: floa
     """Let each node except one report every 5 s. node1 leads in term 4, and node2 in term 5."""
     for _period in range(seconds // 5):
         fake.wait(5)
-        age_s, peers = round(fake.now_s - START_S), {}
+        age_s = round(fake.now_s - START_S)
+        peers = {}
         for number, node in ((number, node) for number, node in enumerate(NODES) if node != but):
             fake.status(node, leader=leader, term=4 + NODES.index(leader), commit=1_000 + 20 * age_s + age_s % 3 * 9)
             fake.frame(node, "uptime", {"current_uptime": f"{3_600 * (number + 1) + age_s}s"})
@@ -250,7 +251,8 @@ class Tour:
 
     def _read(self) -> list[str]:
         panels = self.window.panels
-        charts, rows = panels.charts, panels.timeline.rows
+        charts = panels.charts
+        rows = panels.timeline.rows
         since, until, selected = (
             at_ns and time_text(at_ns, TimeStyle.UTC) for at_ns in (*charts.visible_ns(), charts.pinned_ns)
         )
@@ -269,7 +271,8 @@ class Tour:
 @pytest.mark.slow
 @pytest.mark.usefixtures("night")
 async def test_tour_of_the_graphs(window: MainWindow) -> None:
-    tour, charts = Tour(window), window.panels.charts
+    tour = Tour(window)
+    charts = window.panels.charts
     await tour.after("start")
     tour.point_everywhere()
     user.click(charts, place(charts, SPIKE_S, 150))
@@ -295,8 +298,10 @@ async def test_tour_of_the_graphs(window: MainWindow) -> None:
 
 @pytest.mark.slow
 async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> None:
-    tour, timeline = Tour(window), window.panels.timeline
-    header, rows = timeline.header, timeline.rows
+    tour = Tour(window)
+    timeline = window.panels.timeline
+    header = timeline.header
+    rows = timeline.rows
     await tour.after("start")
     click_row(window, "3 times")
     await tour.press("Left", "Right", "Down", "Shift+Down", "Ctrl+C", "Esc")
@@ -327,7 +332,8 @@ async def test_tour_of_a_real_recording(
     hidden_window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:
     monkeypatch.setattr(ViewContext, "present_ns", 1_900_000_000 * NS)  # the date of today would be left out
-    window, tour = hidden_window, Tour(hidden_window)
+    window = hidden_window
+    tour = Tour(hidden_window)
     window.view.set_appearance(DARK, TimeStyle.UTC)
     window.resize(1_280, 800)
     window.show()

@@ -36,7 +36,8 @@ STORIES: Final = {
 
 async def read_window(window: MainWindow) -> list[str]:
     """Return headline, cards, rows, and *Why?* if that is offered."""
-    view, panels = window.view, window.panels
+    view = window.view
+    panels = window.panels
     await settle(window)
     lines = [f"{shown_level(view.state, view.health).value}: {' | '.join(filter(None, panels.header.headline))}"]
     lines += (f"card: {card.text}" for card in cards_of(view.state, view.health, view.now_ns, view.times))
@@ -55,7 +56,8 @@ async def read_window(window: MainWindow) -> list[str]:
 
 @pytest.mark.parametrize("name", slow_except(STORIES, "plain-all"))
 async def test_story_of_a_real_incident(hidden_window: MainWindow, tmp_path: Path, name: str) -> None:
-    (run, seconds), window = STORIES[name], hidden_window
+    (run, seconds) = STORIES[name]
+    window = hidden_window
     recording = read_recording(RECORDINGS / f"{run}.json.xz")
     fake = FakeCluster(name="prod", environment="", start_s=recording.observations[0].received_ns // NS)
     window.view.set_appearance(DARK, TimeStyle.UTC)

@@ -81,7 +81,8 @@ def double_click(widget: QWidget, at: QPoint | None = None) -> None:
 
 def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None) -> None:
     """Turn the wheel away from the user, by default over the middle of a widget."""
-    place, turn = QPointF(widget.rect().center() if at is None else at), QPoint(0, 120 * notches)
+    place = QPointF(widget.rect().center() if at is None else at)
+    turn = QPoint(0, 120 * notches)
     nothing = Qt.MouseButton.NoButton, NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
     QApplication.sendEvent(widget, QWheelEvent(place, widget.mapToGlobal(place), QPoint(), turn, *nothing, False))
 

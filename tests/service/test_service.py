@@ -30,7 +30,8 @@ READONLY = {"username": "viewer", "password": "viewer123"}
 @pytest.fixture(autouse=True)
 def _logging_as_it_was() -> Any:
     root = logging.getLogger()
-    handlers, level = root.handlers[:], root.level
+    handlers = root.handlers[:]
+    level = root.level
     yield
     root.handlers[:] = handlers
     root.setLevel(level)
@@ -114,7 +115,8 @@ async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins()
     async with running() as item:
         item.result.append(Config(access=access))
         item.service.reload()
-        watching, opened = await item.open(READONLY), await item.open()
+        watching = await item.open(READONLY)
+        opened = await item.open()
         item.service.reload()
         assert await ping(watching) == "pong"
         item.result.append(Config())
@@ -191,7 +193,8 @@ async def test_systemd_is_notified_of_start_reload_and_stop(manager: Manager) ->
         assert await manager.result() == ["READY=1"]
         item.service.stop()
         stopping, status, patience = await manager.result()
-        assert (stopping, status) == ("STOPPING=1", "STATUS=waiting for clients to disconnect")
+        assert stopping == "STOPPING=1"
+        assert status == "STATUS=waiting for clients to disconnect"
         # Otherwise the unit's timeout would kill it while clients are still disconnecting.
         assert int(patience.removeprefix("EXTEND_TIMEOUT_USEC=")) > 60_000_000
         await item.ending

@@ -22,7 +22,9 @@ class Example:
     """The process of the example, and what it has printed."""
 
     def __init__(self, process: asyncio.subprocess.Process) -> None:
-        self.process, self.output, self.recoveries_s = process, "", list[float]()
+        self.process = process
+        self.output = ""
+        self.recoveries_s = list[float]()
 
     async def read(self) -> None:
         """Collect the output until it ends, and the times at which writes began to work."""

@@ -68,7 +68,8 @@ class Served:
     async def fault(self, **body: Any) -> None:
         """Inject a fault, which must succeed."""
         async with self.http.post(f"{self.url}/api/demo/faults", json=body, headers=self.headers) as answer:
-            assert (answer.status, await answer.json()) == (200, {"ok": True})
+            assert answer.status == 200
+            assert await answer.json() == {"ok": True}
 
 
 @asynccontextmanager

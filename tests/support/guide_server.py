@@ -126,7 +126,8 @@ class GuideServer:
 @asynccontextmanager
 async def guide_server(*proxies: Middleware) -> AsyncIterator[GuideServer]:
     """Serve on a free port of this machine. `proxies` see each request first."""
-    guide, app = GuideServer(), web.Application(middlewares=proxies)
+    guide = GuideServer()
+    app = web.Application(middlewares=proxies)
     app.add_routes([web.post("/api/auth/login", guide.log_in), web.get("/ws/cluster", guide.stream)])
     async with TestServer(app) as server:
         guide.url = str(server.make_url(""))

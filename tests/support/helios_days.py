@@ -32,7 +32,8 @@ NODES: Final = ("node1", "node2", "node3")
 
 def messages_at(second: int, mood: Mood, term: int, rng: random.Random) -> Iterator[tuple[str, str, object]]:
     """Yield the node, type and data of what is sent in this second of the cluster's life."""
-    leader, index = NODES[term % 3], 10 * second
+    leader = NODES[term % 3]
+    index = 10 * second
     if mood == "elections" and second % 20 == 0:
         steps = (leader, "Follower", "Candidate"), (NODES[(term - 1) % 3], "Leader", "Follower")
         for node, old, new in (*steps, (leader, "Candidate", "Leader")):
@@ -63,14 +64,17 @@ async def record_days(
     path: Path, end_s: int, length_s: int, mood_at: Callable[[int], Mood], addresses: str = "localhost:1"
 ) -> None:
     """Add a run to a journal, described as 0.4.0 did it. `mood_at` gets the seconds since its start."""
-    start_ns, rng, term = (end_s - length_s) * NS, random.Random(1), 3
+    start_ns = (end_s - length_s) * NS
+    rng = random.Random(1)
+    term = 3
     config = ClusterConfig(addresses, parse_addresses(addresses), Credentials())
     appender = JournalAppender(path, describe_run(config, start_ns), limits=lambda: RetentionLimits(age_s=1e10))
     await appender.open()
     monitor = Monitor(config, now_ns=lambda: start_ns, rng=rng, appender=appender)
     monitor.apply(*(connection_observation(node, 1, start_ns, ConnectionChange(Phase.LIVE)) for node in NODES))
     for second in range(1, length_s):
-        mood, at_ns = mood_at(second), start_ns + second * NS
+        mood = mood_at(second)
+        at_ns = start_ns + second * NS
         term += mood == "elections" and second % 20 == 0
         frames = [
             Observation(node, 1, at_ns + number * 1_000_000, Kind.FRAME, message_text(message_type, data))

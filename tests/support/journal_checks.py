@@ -58,7 +58,8 @@ def check_headers(connection: sqlite3.Connection) -> None:
     headers = [header for header, _lines in chunks]
     all_counts = connection.execute("SELECT periodic FROM chunk ORDER BY first_seq").fetchall()
     for (header, lines), (counts,) in zip(chunks, all_counts, strict=True):
-        assert (header.first_ns, header.last_ns) == (lines[0].received_ns, lines[-1].received_ns)
+        assert header.first_ns == lines[0].received_ns
+        assert header.last_ns == lines[-1].received_ns
         assert len(lines) <= MAX_LINES
         assert Counter((stored.observer, stored.type) for stored in periodic_events(lines, header)) == {
             (observer, name): count

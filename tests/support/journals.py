@@ -50,10 +50,12 @@ def status(second: float, *, term: int = 5, leader: str = "node1", commit: int =
 def scenario(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation]:
     """Return the observations of a connection with one status per second, and a new leader at each of `elections`."""
     observations = [connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))]
-    term, leader = 5, "node1"
+    term = 5
+    leader = "node1"
     for second in range(seconds):
         if second in elections:
-            term, leader = term + 1, "node2" if leader == "node1" else "node1"
+            term = term + 1
+            leader = "node2" if leader == "node1" else "node1"
         observations.append(status(second + 0.5, term=term, leader=leader, commit=10 + second))
         observations.append(tick(START_NS + (second + 1) * NS))
     return observations
@@ -84,7 +86,8 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
 
 def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
     """Return the events as those of a live cluster, numbered from `first`."""
-    numbered, end = list(enumerate(events, first)), first + len(events)
+    numbered = list(enumerate(events, first))
+    end = first + len(events)
     return LiveUpdate(numbered, first, first, end, is_new_log=True, state=ClusterState(), now_ns=START_NS)
 
 

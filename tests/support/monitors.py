@@ -25,7 +25,8 @@ from tests.support.waiting import until
 
 def demo_config(gateway: EmbeddedGateway) -> ClusterConfig:
     """Return the configuration for all nodes of a demo."""
-    address, credentials = parse_address(gateway.url), Credentials(gateway.username, gateway.password)
+    address = parse_address(gateway.url)
+    credentials = Credentials(gateway.username, gateway.password)
     return ClusterConfig("Demo", (address,), credentials, follows_members=True, first_members=gateway.members())
 
 

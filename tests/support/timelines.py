@@ -24,7 +24,8 @@ def followed(
     """Return a timeline that was updated after every so many observations, from a log with this capacity."""
     state = ClusterState(now_ns=observations[0].received_ns - 1)
     projection = ClusterProjection(state, EventLog(capacity, start=1), SeriesStore())
-    timeline, feed = Timeline(reader), LiveFeed()
+    timeline = Timeline(reader)
+    feed = LiveFeed()
     for count, observation in enumerate(observations, 1):
         projection.apply(observation)
         if count % every == 0 or count == len(observations):

@@ -27,7 +27,8 @@ def signed(head: dict[str, Any], claims: dict[str, Any], key: bytes = b"secret",
 def forgeries(token: str) -> dict[str, str]:
     """Return invalid tokens that are made from a valid one, by the name of the attack."""
     first, second, third = token.split(".")
-    head, claims = decoded(first), decoded(second)
+    head = decoded(first)
+    claims = decoded(second)
     later = {**claims, "exp": claims["exp"] + 10**6}
     signature = base64.urlsafe_b64decode(third + "=" * (-len(third) % 4))
     public = b"-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE\n-----END PUBLIC KEY-----\n"

@@ -53,4 +53,5 @@ def test_pipes_get_utf_8_and_plain_line_ends() -> None:
         "print(chr(0x2192)); print(chr(0x201C), file=sys.stderr)"
     )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, env=os.environ | {"LC_ALL": "C.UTF-8"})
-    assert (done.stdout.decode(), done.stderr.decode()) == ("→\n", "“\n")
+    assert done.stdout.decode() == "→\n"
+    assert done.stderr.decode() == "“\n"

@@ -42,7 +42,8 @@ class Camera:
     """Saves the window, with its popovers and dialogs, as `frames`."""
 
     def __init__(self, window: MainWindow, folder: Path) -> None:
-        self._window, self._folder = window, folder
+        self._window = window
+        self._folder = folder
         self.frames: list[Path] = []
 
     async def watch(self, frames: int, pointer: QPoint | None = None, every_s: float = _FRAME_S) -> None:
@@ -70,7 +71,8 @@ class Camera:
 
 
 async def _act(window: MainWindow, camera: Camera) -> None:
-    panels, header = window.panels, window.panels.header
+    panels = window.panels
+    header = window.panels.header
     window.start_page.demo.click()
     await until(lambda: header.headline.text == "Healthy" and bool(panels.charts.graphs))
     await asyncio.sleep(_FRAME_S)
@@ -100,11 +102,14 @@ def main(target: str) -> int:
         sys.exit("The program convert is missing. Install ImageMagick.")
     with tempfile.TemporaryDirectory(prefix="helios-") as home:
         os.environ.update(QT_QPA_PLATFORM=f"offscreen:configfile={_SCREEN}", HOME=home)
-        app, folder, frames = QApplication(["helios-desktop"]), Path(home), list[Path]()
+        app = QApplication(["helios-desktop"])
+        folder = Path(home)
+        frames = list[Path]()
         load_fonts()
 
         async def run() -> int:
-            saved, secrets = SavedClusters(folder), Secrets(lambda: None)
+            saved = SavedClusters(folder)
+            secrets = Secrets(lambda: None)
             program = Program(
                 DemoOptions(seed=1, has_past=True), make_clock(), saved, secrets, journals=folder, scratch=folder
             )

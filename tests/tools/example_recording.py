@@ -31,7 +31,8 @@ SYNC_S: Final = 0.6
 
 
 async def _keep_writing(cluster: Cluster) -> NoReturn:
-    members, put = list(cluster.members.values()), {"key": "a2V5", "value": "dmFsdWU="}
+    members = list(cluster.members.values())
+    put = {"key": "a2V5", "value": "dmFsdWU="}
     while True:
         with suppress(EtcdError, TimeoutError, aiohttp.ClientError):
             async with asyncio.timeout(0.5):
@@ -41,7 +42,8 @@ async def _keep_writing(cluster: Cluster) -> NoReturn:
 
 async def record(folder: Path) -> list[Observation]:
     """Observe three members, while the disk of the leader is slow for some time."""
-    cluster, observations = Cluster(folder), list[Observation]()
+    cluster = Cluster(folder)
+    observations = list[Observation]()
     try:
         await cluster.start()
         addresses = tuple(parse_address(f"etcd://127.0.0.1:{member.port}") for member in cluster.members.values())

@@ -83,7 +83,8 @@ def _peak_mib() -> float:
 
 async def _watch(attack: str, members: int, seconds: float, folder: Path) -> bool:
     """Print a line about the attack. Return whether it did no harm."""
-    errors, sessions = _Errors(), min(members, 1 + MAX_FOUND_SESSIONS)
+    errors = _Errors()
+    sessions = min(members, 1 + MAX_FOUND_SESSIONS)
     logging.getLogger().addHandler(errors)
     pipe = asyncio.subprocess.PIPE
     server = await asyncio.create_subprocess_exec(
@@ -99,9 +100,11 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
         while healthy.state.health.level is not Health.HEALTHY or len(hostile.state.observers) < sessions:  # noqa: ASYNC110
             await asyncio.sleep(0.1)
         server.stdin.write(b"\n")
-        before_mib, end_s = _peak_mib(), time.monotonic() + seconds
+        before_mib = _peak_mib()
+        end_s = time.monotonic() + seconds
         # The processor time of the loop's thread, which a busy machine does not stretch.
-        turns_s, levels = [time.thread_time()], set()
+        turns_s = [time.thread_time()]
+        levels = set()
         while time.monotonic() < end_s:
             await asyncio.sleep(_STEP_S)
             turns_s.append(time.thread_time())
@@ -111,7 +114,8 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
     server.stdin.close()
     await server.wait()
     gc.collect()  # an exception that no one has retrieved is logged now
-    lag_s, growth_mib = max(after - before for before, after in pairwise(turns_s)), _peak_mib() - before_mib
+    lag_s = max(after - before for before, after in pairwise(turns_s))
+    growth_mib = _peak_mib() - before_mib
     is_fine = lag_s < MAX_LAG_S and growth_mib < MAX_GROWTH_MIB and levels == {Health.HEALTHY.value}
     is_fine = is_fine and not errors.found and Cause.INTERNAL_ERROR not in causes
     load = (turns_s[-1] - turns_s[0]) / seconds

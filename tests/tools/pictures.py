@@ -174,9 +174,11 @@ async def message(window: MainWindow) -> QPixmap:
 
 async def named_parts(window: MainWindow) -> QPixmap:
     """The window without and with its side panel. Each part has a frame with the name of its file."""
-    page, charts = window.panels, window.panels.charts
+    page = window.panels
+    charts = window.panels.charts
     first = page.header, page.nodes, charts, page.timeline, page.graph_list
-    title, table = charts.labels.title_of(charts.graphs[0]), charts.labels.tables[0]
+    title = charts.labels.title_of(charts.graphs[0])
+    table = charts.labels.tables[0]
     second = (
         page.header.subscriptions,
         title,
@@ -198,7 +200,8 @@ async def named_parts(window: MainWindow) -> QPixmap:
 
 async def labelled(window: MainWindow) -> QPixmap:
     """The window with the names that its parts have in the guide."""
-    page, picture = window.panels, window.grab()
+    page = window.panels
+    picture = window.grab()
     with QPainter(picture) as painter:
         _frame(painter, page.header, "Headline")
         _frame(painter, page.header.subscriptions, "Subscription toggles", is_below=True)
@@ -300,7 +303,8 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
     """Write one."""
     with tempfile.TemporaryDirectory(prefix="helios-") as home:
         settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
-        host, fake = FakeHost(Path(home)), await picture.start(Path(home))
+        host = FakeHost(Path(home))
+        fake = await picture.start(Path(home))
         opened = host.open(fake)
         if opened.config.environment == "DEMO":
             opened.demo = FakeDemo()
@@ -316,7 +320,8 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
 def main(arguments: list[str]) -> int:
     """Arguments: the folder, and the names of the pictures to create; all of them without names."""
     os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
-    folder, names = Path(arguments[0]), arguments[1:]
+    folder = Path(arguments[0])
+    names = arguments[1:]
     folder.mkdir(parents=True, exist_ok=True)
     app = QApplication(["helios-desktop"])
     load_fonts()

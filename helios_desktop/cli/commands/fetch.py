@@ -82,7 +82,8 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
 
     If it is interrupted, nothing is saved. Raises `CommandError`.
     """
-    path, at_ns = options.path, now_ns()
+    path = options.path
+    at_ns = now_ns()
     check_new_file(path, overwrites=options.overwrites)
     try:
         since_ns, until_ns = find_range(options, at_ns)
@@ -143,7 +144,8 @@ def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
         last_ns = now_ns if isinstance(instant, BeforeEnd) else before_ns
         return time_options.resolve_aloud(instant, last_ns - DAY_NS + 1, last_ns, options.zone)
 
-    since, until = options.bounds.since, options.bounds.until
+    since = options.bounds.since
+    until = options.bounds.until
     until_ns = now_ns if until is None else find(until, now_ns)
     return until_ns - DAY_NS if since is None else find(since, until_ns), until_ns
 

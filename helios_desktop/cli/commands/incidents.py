@@ -72,7 +72,9 @@ async def command(
     options = IncidentsOptions(as_json, for_s, bounds)
     source.check_times(options.bounds, for_s)
     source.check_reanalyze(reanalyzes=reanalyzes)
-    out, err, colour = sys.stdout, sys.stderr, has_colours()
+    out = sys.stdout
+    err = sys.stderr
+    colour = has_colours()
     if source.recording is not None:
         async with judged_recording(source.recording, reanalyzes=reanalyzes) as path:
             return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
@@ -126,7 +128,8 @@ async def incidents_of_recording(
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
     def read(progress: Progress) -> tuple[list[IncidentRow], Checked | None, list[LogWarning]]:
-        within, job = resolve_range(path, options.bounds, None), Job(progress)
+        within = resolve_range(path, options.bounds, None)
+        job = Job(progress)
         with opened(path) as reader:
             warnings = read_warnings(reader.meta(), within.since_ns, within.until_ns)
         if rows := all_incident_rows(path, within):

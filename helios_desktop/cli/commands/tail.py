@@ -178,7 +178,8 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     stopped: list[CommandResult] = []
     output = Output(line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw), stopped.append)
     blocks = _line_blocks(path, options, out, colour=colour)
-    next_block, is_stopped = partial(next, blocks, None), partial(bool, stopped)
+    next_block = partial(next, blocks, None)
+    is_stopped = partial(bool, stopped)
     with caught_signals(stopped.append), closing(blocks):
         try:
             # Each block is read in a thread, so that a signal or a closed pipe stops the command at any time.

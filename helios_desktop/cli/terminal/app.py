@@ -160,7 +160,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         """Show a panel, or the overview if that panel is shown already."""
         choices = self._choices
         row = selected_row(self._shown, choices)
-        choices.mode, choices.scroll = "overview" if mode == choices.mode else mode, 0
+        choices.mode = "overview" if mode == choices.mode else mode
+        choices.scroll = 0
         if choices.mode == "why":
             # A newer incident must not replace the one that is being read.
             chosen = listed(self._shown)[row]
@@ -187,7 +188,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
 
     async def action_inject_fault(self) -> None:
         """Stop the leader of the demo, or start it again."""
-        demo, fault = self._choices.demo, next_fault(self._shown, self._choices)
+        demo = self._choices.demo
+        fault = next_fault(self._shown, self._choices)
         if demo is not None and fault is not None:
             # It is rejected if the key is pressed again before the view shows its effect, which does no harm.
             with suppress(DemoError):

@@ -74,7 +74,8 @@ def spread(first: Part, last: Part, width: int) -> Content:
 def wrapped(content: Content, width: int, indent: Part = "") -> list[Content]:
     """Break a line between words. `indent` begins the first line, and as many spaces begin the others."""
     start = _content(indent)
-    room, rows = max(1, width - start.cell_length), list[Content]()
+    room = max(1, width - start.cell_length)
+    rows = list[Content]()
     while content.cell_length > room:
         fitting = len(content.truncate(room).plain.rstrip(" "))
         space = content.plain.rfind(" ", 1, fitting + 1)

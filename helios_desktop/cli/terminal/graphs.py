@@ -131,7 +131,8 @@ def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False, is_s
         return Trace(columns, None, None)
     first = int(np.searchsorted(series.times_s, axis.start_s))
     end = int(np.searchsorted(series.times_s, axis.now_s, side="right"))
-    times_s, values = series.times_s[first:end], series.values[first:end]
+    times_s = series.times_s[first:end]
+    values = series.values[first:end]
     places = np.minimum((times_s - axis.start_s) // axis.step_s, axis.columns - 1).astype(np.intp)
     if is_state:
         columns = values_at(series, axis.start_s + axis.step_s * np.arange(axis.columns))
@@ -142,7 +143,8 @@ def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False, is_s
         columns[: places[-1]] = np.where(is_joined[following], values[following], np.nan)
     filled, begins, counts = np.unique(places, return_index=True, return_counts=True)
     columns[filled] = np.add.reduceat(values, begins) / counts if is_mean else np.maximum.reduceat(values, begins)
-    now, shown = value_at(series, axis.now_s), np.append(values, columns[~np.isnan(columns)])
+    now = value_at(series, axis.now_s)
+    shown = np.append(values, columns[~np.isnan(columns)])
     return Trace(columns, None if now is None else now[1], float(shown.max()) if len(shown) else None)
 
 
@@ -157,7 +159,7 @@ def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, he
     colours = member_colours([*view.state.nodes, *view.state.role_spans])
     traces = [trace(graph.series[name], axis, is_state=name in graph.states) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
-    periods = [Period(0, view.state.now_ns, view.state, view.series, ())]
+    periods = [Period(since_ns=0, until_ns=view.state.now_ns, state=view.state, series=view.series, incidents=())]
     shades = _shades(periods, axis)
     notes = ["log scale"] if is_log else []
     if len(shown) < len(names):
@@ -243,7 +245,9 @@ def _runs(drawn: Iterable[tuple[str, str]]) -> Content:
 
 
 def _tick_labels(axis: TimeAxis) -> str:
-    cell_s, width, text = 2 * axis.step_s, axis.columns // 2, ""
+    cell_s = 2 * axis.step_s
+    width = axis.columns // 2
+    text = ""
     for at_s, label in time_ticks(axis.start_s, axis.now_s, max(10, cell_s * len(" 00:00:00 ")), None).items():
         start = axis.cell(round(at_s) * NS) - len(label) // 2
         if len(text) + bool(text) <= start <= width - len(label):
@@ -259,7 +263,8 @@ def _leader_lane(view: ViewState, periods: Sequence[Period], axis: TimeAxis) -> 
     elections_ns = {leadership.since_ns for leadership in view.state.leaderships if leadership.elected_ns is not None}
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
     for interval in sorted(intervals, key=lambda interval: interval.leader is None):
-        first, end = max(0, axis.cell(interval.since_ns)), min(width, axis.cell(interval.until_ns) + 1)
+        first = max(0, axis.cell(interval.since_ns))
+        end = min(width, axis.cell(interval.until_ns) + 1)
         drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
         if interval.leader is not None and drawn:
             name = f" {view.name_of(interval.leader, 2 * _VALUE_WIDTH)} "

@@ -80,7 +80,13 @@ def why_rows(view: ViewState, incident: Incident | None, width: int) -> list[Con
     else:
         final = ((row.incident, row.last_ns) for row in final_rows(view.state) if row.incident.key == incident.key)
         ended, last_ns = next(final, (incident, None))
-        description = describe_incident(ended, replace(view.state, open_incidents=()), None, last_ns, elections)
+        description = describe_incident(
+            incident=ended,
+            state=replace(view.state, open_incidents=()),
+            zone=None,
+            last_ns=last_ns,
+            elections=elections,
+        )
     marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in description.marks)
     return [
         *wrapped(line((view.names.shorten(description.title), BOLD), (f" {description.duration}", MUTED)), width),

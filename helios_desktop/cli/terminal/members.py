@@ -157,9 +157,11 @@ def member_rows(view: ViewState, width: int, max_rows: int) -> list[Content]:
 
 
 def _figures(view: ViewState, members: list[MemberHealth]) -> list[_Figures]:
-    observers, found = observers_by_node(view.state.observers.values()), []
+    observers = observers_by_node(view.state.observers.values())
+    found = []
     for member in members:
-        node, report = view.state.nodes[member.id], MemberReport()
+        node = view.state.nodes[member.id]
+        report = MemberReport()
         is_measured = view.is_live and view.now_ns - (node.latency_ns or 0) <= FRESH_NS
         if node.is_stale or not view.is_live or member.id not in observers:
             # The leader can still report on a member whose own server does not.
@@ -174,12 +176,17 @@ def _figures(view: ViewState, members: list[MemberHealth]) -> list[_Figures]:
 
 
 def _name_and_role(view: ViewState, member: MemberHealth, width: int) -> Content:
-    symbol, word = _SYMBOLS.get(member.role, "●"), view.state.role_word(member)
+    symbol = _SYMBOLS.get(member.role, "●")
+    word = view.state.role_word(member)
     colour = symbol_colour = ACCENT if member.role is Role.LEADER else MUTED
     if member.is_lost:
-        symbol, word, colour, symbol_colour = "✕", _lost_word(member), CRITICAL, CRITICAL
+        symbol = "✕"
+        word = _lost_word(member)
+        colour = CRITICAL
+        symbol_colour = CRITICAL
     elif view.has_problem(member):
-        symbol, symbol_colour = "▲", WARNING
+        symbol = "▲"
+        symbol_colour = WARNING
     name = left((view.name_of(member.id, width), BOLD), width)
     return line((symbol, symbol_colour), " ", name, "  ", left((word, colour), 11))
 

@@ -95,7 +95,8 @@ def selected_row(view: ViewState, choices: Choices) -> int:
 
 def present_row(view: ViewState) -> int:
     """Return the row that is selected until the user chooses one: the worst problem that lasts, or else the first."""
-    rows, open_incidents = listed(view), view.state.open_incidents
+    rows = listed(view)
+    open_incidents = view.state.open_incidents
     lasting = {
         row: incident
         for row, incident in enumerate(rows)
@@ -116,7 +117,8 @@ def next_fault(view: ViewState, choices: Choices) -> tuple[str, dict[str, str]] 
 
 def page(present: ViewState, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
     """Return at most `height` lines. `choices.scroll` is limited to what there is to scroll."""
-    view, inner = choices.paused or present, width - cells.BOX_MARGIN
+    view = choices.paused or present
+    inner = width - cells.BOX_MARGIN
     top = _headline(view, width, is_paused=choices.paused is not None, is_tall=height >= _TALL)
     if choices.paused is not None:
         _symbol, colour, _muted, band = _BANDS[present.health.level]
@@ -130,11 +132,11 @@ def page(present: ViewState, choices: Choices, notices: Sequence[str], width: in
         room = height - len(top) - _MIN_GRAPH_HEIGHT - _MIN_LIST_HEIGHT - 4
         members = member_rows(view, inner, max(3, room))
         top += box(
-            f"{view.state.noun.capitalize()}s{'' if view.first_ns is None else ' at the end'}",
-            view.names.label,
-            members,
-            width,
-            len(members) + 2,
+            title=f"{view.state.noun.capitalize()}s{'' if view.first_ns is None else ' at the end'}",
+            note=view.names.label,
+            rows=members,
+            width=width,
+            height=len(members) + 2,
         )
     room = max(3, height - len(top) - 1)
     keys = [("Esc", "Back")]
@@ -223,15 +225,18 @@ def _graphs(view: ViewState, choices: Choices, width: int, room: int) -> list[Co
     range_s, range_name = _range(view, choices)
     graphs = member_graphs(view, range_s) or [MemberGraph(SOURCES[view.state.source].wording.no_graphs, "", {})]
     graph = graphs[choices.graph % len(graphs)]
-    count, fixed = len(graph.names(view)) + 1, FIXED_ROWS + 2
+    count = len(graph.names(view)) + 1
+    fixed = FIXED_ROWS + 2
     rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))
     height = max(FIXED_ROWS + 2, min(FIXED_ROWS + count * rows_each, room - _MIN_LIST_HEIGHT - 2))
     rows = graph_rows(view, graph, range_s, width - cells.BOX_MARGIN, height)
-    return box(range_name, "", rows, width, len(rows) + 2)
+    return box(title=range_name, note="", rows=rows, width=width, height=len(rows) + 2)
 
 
 def _incidents(view: ViewState, choices: Choices, width: int, height: int) -> list[Content]:
-    selected, inner, rows = selected_row(view, choices), width - cells.BOX_MARGIN - 2, []
+    selected = selected_row(view, choices)
+    inner = width - cells.BOX_MARGIN - 2
+    rows = []
     first = max(0, selected - height + 3)
     present = (
         "The health is unknown. Enter shows why."

@@ -97,7 +97,9 @@ class _Session:
             self._view.hidden.set()
 
     async def _show(self) -> None:
-        view_reader, is_ascii, reason = ViewReader(self._monitor), is_ascii_terminal(self._err), None
+        view_reader = ViewReader(self._monitor)
+        is_ascii = is_ascii_terminal(self._err)
+        reason = None
         try:
             await self._has_changed.wait()
             while reason is None:
@@ -132,7 +134,8 @@ def lent_to_textual(err: TextIO) -> Iterator[None]:
 
     It writes to `sys.__stderr__` in a thread. If the terminal is closed, an error there would block the exit.
     """
-    handlers, original = {number: signal.getsignal(number) for number in _JOB_SIGNALS}, sys.__stderr__
+    handlers = {number: signal.getsignal(number) for number in _JOB_SIGNALS}
+    original = sys.__stderr__
     vars(sys)["__stderr__"] = unescaped(err)
     try:
         yield

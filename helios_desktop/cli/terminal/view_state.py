@@ -84,11 +84,14 @@ class ViewReader:
     def __init__(self, source: ClusterSource, recorded: tuple[list[Incident], list[Row]] | None = None) -> None:
         self._source = source
         self._recorded = recorded
-        self._feed, self._timeline = LiveFeed(), Timeline()
+        self._feed = LiveFeed()
+        self._timeline = Timeline()
 
     def take(self) -> ViewState:
         """Return the present."""
-        source, state, now_ns = self._source, self._source.state, self._source.now_ns()
+        source = self._source
+        state = self._source.state
+        now_ns = self._source.now_ns()
         if self._recorded is None:
             self._timeline.update(self._feed.take(source.log, state, now_ns))
         reported, rows = self._recorded or listed_of(self._timeline)
@@ -96,10 +99,18 @@ class ViewReader:
         incidents = sorted(
             known.values(), key=lambda incident: (incident not in state.open_incidents, -incident.since_ns)
         )[:MAX_ROWS]
-        name, label = source.config.name, environment_of(source)
+        name = source.config.name
+        label = environment_of(source)
         first_ns = source.first_ns if isinstance(source, Replay) else None
         return ViewState(
-            name, label, with_latest_figures(state), source.series, now_ns, tuple(incidents), tuple(rows), first_ns
+            name=name,
+            environment=label,
+            state=with_latest_figures(state),
+            series=source.series,
+            now_ns=now_ns,
+            incidents=tuple(incidents),
+            rows=tuple(rows),
+            first_ns=first_ns,
         )
 
 

@@ -152,7 +152,8 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
         DeliveryError: The delivery failed, for whatever reason.
     """
     with _hiding_internal_errors():
-        target, record = channels_of(settings)[channel], notification_record(notification)
+        target = channels_of(settings)[channel]
+        record = notification_record(notification)
         if channel is AlertChannel.COMMAND:
             return await _run(target, record)
         return await _post(target, {**record, "text": _for_chat(str(record["text"]))})
@@ -188,12 +189,18 @@ async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
     """
     now_ns = time.time_ns()
     test = Notification(
-        "Helios Desktop", "TEST", f"test-{now_ns // NS}", Severity.INFO, "This is a test notification.", now_ns
+        cluster="Helios Desktop",
+        environment="TEST",
+        id=f"test-{now_ns // NS}",
+        severity=Severity.INFO,
+        text="This is a test notification.",
+        since_ns=now_ns,
     )
 
     async def result(channel: AlertChannel) -> ChannelResult:
         started = time.perf_counter()
-        outcome, advice = Outcome.OK, ""
+        outcome = Outcome.OK
+        advice = ""
         try:
             text = await deliver(channel, settings, test)
         except DeliveryError as error:
@@ -216,7 +223,8 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
         detail_of(text, _MAX_TEXT_CHARACTERS)
         for text in (notification.cluster, notification.environment, notification.id, notification.text)
     )
-    since_ns, until_ns = notification.since_ns, notification.until_ns
+    since_ns = notification.since_ns
+    until_ns = notification.until_ns
     name = f"{cluster} ({environment})" if environment else cluster
     if until_ns is not None:
         length = plain_numbers(age_text(until_ns - since_ns))

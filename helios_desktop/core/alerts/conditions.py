@@ -266,7 +266,8 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: EpochNs) -> tup
             cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
             ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
             if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
-                active[key], cleared[key] = ending, cleared_ns
+                active[key] = ending
+                cleared[key] = cleared_ns
             else:
                 changed.append(replace(ending, since_ns=min(alert.since_ns, cleared_ns), until_ns=cleared_ns))
     resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
@@ -286,7 +287,15 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: EpochNs) -> tup
         active[key] = _new_alert(number, condition, seen_ns, now_ns, before)
         changed.append(active[key])
     present = frozenset(trouble.name for condition in found.conditions for trouble in condition.named)
-    return Alerts(now_ns, active, tuple(resolved[-MAX_RESOLVED:]), pending, cleared, number, present), tuple(changed)
+    return Alerts(
+        checked_ns=now_ns,
+        active=active,
+        resolved=tuple(resolved[-MAX_RESOLVED:]),
+        pending=pending,
+        cleared=cleared,
+        last_number=number,
+        present=present,
+    ), tuple(changed)
 
 
 def _earlier_alert(resolved: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:

@@ -126,7 +126,8 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
         environment: The cluster's label, such as PROD; "" for none.
     """
     first_id = "-".join(filter(None, (cluster, alert.kind, alert.subject, str(alert.since_ns // NS))))
-    alert_id, times = first_id, 1
+    alert_id = first_id
+    times = 1
     while alert_id in log:  # a crash loop, for example, is dated back to an earlier incident
         times += 1
         alert_id = f"{first_id}-{times}"
@@ -149,7 +150,8 @@ def continued(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozens
         troubles: The names of the alert's separate problems, such as "outage 2", from
             `SentAlert.announcement`.
     """
-    active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
+    active = entry.active
+    nodes = entry.active.nodes.union(alert.nodes)
     reminders = 0 if alert.kind == "incident" else (now_ns - active.since_ns) // REPEAT_NS
     repeat = max(active.repeat + (not troubles <= active.troubles), reminders)
     if alert.severity > active.severity or repeat > active.repeat:

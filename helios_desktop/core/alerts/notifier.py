@@ -93,7 +93,8 @@ class Notifier:
         self._checks_due = Counter[tuple[str, AlertChannel]]()
         self._failures: dict[AlertChannel, str] = {}
         self._wake = {channel: asyncio.Event() for channel in AlertChannel}
-        self._is_changed, self._is_saved = asyncio.Event(), asyncio.Event()
+        self._is_changed = asyncio.Event()
+        self._is_saved = asyncio.Event()
         self._is_saved.set()
         self._has_file = False
         self._save_problem = ""
@@ -147,7 +148,8 @@ class Notifier:
             alerts: The first result of `check_alerts`.
             changed: The second result of `check_alerts`.
         """
-        settings, config = self._settings(), source.config
+        settings = self._settings()
+        config = source.config
         channels = channels_of(settings)
         if channels and not self._has_file:
             self._has_file = True
@@ -155,7 +157,14 @@ class Notifier:
         active = alerts.active.values() if channels and not settings.is_quiet(self._now()) else ()
         wanted = [alert for alert in active if settings.notifies(alert.kind, config.saved_id)]
         check = AlertCheck(
-            config.name, environment_of(source), source.state, alerts, changed, wanted, channels, self._is_sending()
+            cluster=config.name,
+            environment=environment_of(source),
+            state=source.state,
+            alerts=alerts,
+            changed=changed,
+            wanted=wanted,
+            channels=channels,
+            has_lease=self._is_sending(),
         )
         entries = self._reconciler.reconcile(self._entries, check)
         if not check.has_lease:  # its new entries have waited already
@@ -234,7 +243,8 @@ class Notifier:
         self._save_problem = problem
 
     async def _deliver_all(self, channel: AlertChannel) -> None:
-        backoff, attempts = Backoff(random.SystemRandom()), Counter[str]()
+        backoff = Backoff(random.SystemRandom())
+        attempts = Counter[str]()
         while True:
             if self._due(channel) and not self._save_problem:
                 # Otherwise a kill could leave an alert at the receiver that no later run knows of.

@@ -119,7 +119,8 @@ class Reconciler:
         self._waiting: dict[int, Alert] = {}
         """By number, the alerts that are left to the lease holder for now. They can be over."""
         self._checks_with_data = 0
-        self._counts, self._previous_counts = Counter[Hashable](), Counter[Hashable]()
+        self._counts = Counter[Hashable]()
+        self._previous_counts = Counter[Hashable]()
 
     def reconcile(self, log: NotificationLog, check: AlertCheck) -> NotificationLog:
         """Return a new notification log, with entries added, updated and resolved according to a check's alerts.
@@ -139,7 +140,8 @@ class Reconciler:
         for key in unresolved:
             entry = replace(log[key], over=log[key].over.union(self._over(log[key], check)))
             if (active := check.alerts.active.get(entry.key)) is not None:
-                self._numbers[key], self._entered[entry.key] = active.number, active
+                self._numbers[key] = active.number
+                self._entered[entry.key] = active
                 log[key] = self._continued(entry, active, check)
             else:
                 log[key] = notification_log.numbered(self._ended(entry, check), log)
@@ -180,7 +182,8 @@ class Reconciler:
 
     def _over(self, entry: SentAlert, check: AlertCheck) -> Iterator[str]:
         """Yield the announced troubles that are over."""
-        key, is_working = entry.active.id, check.state.health.level not in {Health.UNKNOWN, Health.CRITICAL}
+        key = entry.active.id
+        is_working = check.state.health.level not in {Health.UNKNOWN, Health.CRITICAL}
         for name in entry.active.troubles - entry.over:
             # What another recorder has just announced may not have been found here yet, unless this one came later.
             is_old = self._count("announced", key, name) >= min(self._checks_with_data, LAG_CHECKS)

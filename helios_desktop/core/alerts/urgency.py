@@ -51,7 +51,8 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
     severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
     for name, spans in troubles.items():
         if name == _NETWORK:  # links fail and recover all the time if packets are lost
-            trouble, has_lasted = Trouble(name), _has_lasted(spans)
+            trouble = Trouble(name)
+            has_lasted = _has_lasted(spans)
         else:
             *earlier, last = runs(spans)
             times = min(1 + sum(map(_has_lasted, earlier)), _MAX_REPEATS)
@@ -60,7 +61,8 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
             is_critical = any(span.severity is Severity.CRITICAL for span in last)
             trouble = Trouble(name, times + (len(earlier) if is_critical else bool(earlier)))
         if has_lasted:
-            severity, due = max(severity, _severity(spans)), due | {trouble}
+            severity = max(severity, _severity(spans))
+            due = due | {trouble}
         named |= {trouble}
     if missed := _unannounced_outages(incident):
         return Urgency(Severity.CRITICAL, due | {Trouble(PAST_OUTAGE, missed)}, named | {Trouble(PAST_OUTAGE, missed)})

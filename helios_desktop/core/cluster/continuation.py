@@ -52,7 +52,14 @@ def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
 
     Fold this tick first in a new run, so that the changes between the two runs become events.
     """
-    return Observation(MONITOR, 0, at_ns, Kind.TICK, msgspec.json.encode(seen).decode(), _SOURCE)
+    return Observation(
+        observer=MONITOR,
+        epoch=0,
+        received_ns=at_ns,
+        kind=Kind.TICK,
+        text=msgspec.json.encode(seen).decode(),
+        source=_SOURCE,
+    )
 
 
 def compare_with_last_run(
@@ -68,7 +75,9 @@ def compare_with_last_run(
     Returns:
         The state, whose `last_seen` has the facts that remain to be compared, and `events` followed by the new events.
     """
-    is_tick, seen, found = observation.kind is Kind.TICK, state.last_seen, list[Event]()
+    is_tick = observation.kind is Kind.TICK
+    seen = state.last_seen
+    found = list[Event]()
     if is_tick and observation.source == _SOURCE:
         seen = _decode(observation)
     if seen is None or state.is_simulated:
@@ -79,7 +88,13 @@ def compare_with_last_run(
         have_all_responded = all(observer.report.status or observer.other_cluster for observer in observers)
         if not (is_tick and (have_all_responded or any(has_waited(state, observer) for observer in observers))):
             return state, tuple(events)
-        event = inferred("unknown_members", "", OtherCluster(tuple(state.members)), observation, None)
+        event = inferred(
+            event_type="unknown_members",
+            node="",
+            body=OtherCluster(tuple(state.members)),
+            observation=observation,
+            before=None,
+        )
         return replace(state, last_seen=None), (*events, replace(event, after_ns=seen.at_ns))
     for event in events:
         if isinstance(event.body, LeaderChange) and seen.leader is not None:
@@ -96,13 +111,20 @@ def compare_with_last_run(
 
 def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
     """Return the facts that cannot be compared yet, and the events of the others."""
-    found, is_due = list[Event](), any(has_waited(state, observer) for observer in state.observers.values())
+    found = list[Event]()
+    is_due = any(has_waited(state, observer) for observer in state.observers.values())
     if seen.term and seen.leader is None and (is_due or (state.term or 0) >= seen.term):
         found += _resets(state, seen, observation)
         seen = replace(seen, term=None)
     if seen.members and (lister := _trusted_lister(state)) is not None:
         for change in _member_changes(state, seen):
-            event = inferred("peer_change", change.peer_id, change, observation, lister.report.last_report)
+            event = inferred(
+                event_type="peer_change",
+                node=change.peer_id,
+                body=change,
+                observation=observation,
+                before=lister.report.last_report,
+            )
             found.append(replace(event, after_ns=seen.at_ns))
         seen = replace(seen, members=())
     if seen.started_ns:
@@ -147,7 +169,10 @@ def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> It
     """No election lowers the term (Raft paper, figure 2)."""
     if state.term and seen.term and state.term < seen.term:
         body = ClusterReset(seen.term, state.term, seen.commit_index, _commit_index(state))
-        yield replace(inferred("cluster_reset", "", body, observation, None), after_ns=seen.at_ns)
+        yield replace(
+            inferred(event_type="cluster_reset", node="", body=body, observation=observation, before=None),
+            after_ns=seen.at_ns,
+        )
 
 
 def has_waited(state: ClusterState, observer: ObserverState) -> bool:

@@ -108,7 +108,8 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     Returns:
         The new state, and the events. The event of a message itself comes before the events that follow from it.
     """
-    last_ns, is_tick = state.now_ns, observation.kind is Kind.TICK
+    last_ns = state.now_ns
+    is_tick = observation.kind is Kind.TICK
     state = track_lateness(state, observation.received_ns, is_tick=is_tick)
     if state.now_ns < last_ns:  # the clock was set back, which changes every age
         state = replace(state, outdated=Outdated.VERDICT)
@@ -273,7 +274,12 @@ def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
 def _observer(state: ClusterState, name: str, announced: str) -> ObserverState:
     """Return the observer with this name; a new one if there is none, or if it announces another source."""
     known = state.observers.get(name)
-    source = announced if announced in READERS else HELIOS_SOURCE if known is None else known.source
+    if announced in READERS:
+        source = announced
+    elif known is None:
+        source = HELIOS_SOURCE
+    else:
+        source = known.source
     if known is not None and known.memory is not None and source == known.source:
         return known
     reader = READERS[source]
@@ -310,12 +316,14 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
         observer = replace(observer, report=MemberReport())  # only its first status says which node this is
     if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
         observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
-    failure, lost_ns = observer.connection.failure, observer.connection.lost_ns
+    failure = observer.connection.failure
+    lost_ns = observer.connection.lost_ns
     if change.phase in FAILED:
         failure = Cause.UNREACHABLE if change.diagnosis is Diagnosis.BAD_GATEWAY else change.cause
         lost_ns = lost_ns or now_ns
     elif change.phase in RECEIVING:
-        failure, lost_ns = Cause.NONE, None
+        failure = Cause.NONE
+        lost_ns = None
     connection = replace(
         observer.connection,
         connected_ns=observer.connection.connected_ns if was_connected else now_ns,
@@ -354,8 +362,12 @@ def _connection_events(
     if is_rejected and change.diagnosis is not Diagnosis.LOGIN_REQUIRED:  # that was only our attempt without a login
         types.append("connection_rejected")
     body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
-    at_ns, node = observation.received_ns, _node_of(state, before)
-    return [Event(name, at_ns, "", before.name, node, body, observation) for name in types or ["connection"]]
+    at_ns = observation.received_ns
+    node = _node_of(state, before)
+    return [
+        Event(type=name, at_ns=at_ns, timestamp="", observer=before.name, node=node, body=body, observation=observation)
+        for name in types or ["connection"]
+    ]
 
 
 def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:

@@ -102,7 +102,8 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
     names: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
     for observer in sorted(state.observers.values(), key=lambda observer: observer.connection.phase is not Phase.LIVE):
-        connection, is_live = observer.connection, observer.connection.phase is Phase.LIVE
+        connection = observer.connection
+        is_live = observer.connection.phase is Phase.LIVE
         if observer.is_down or connection.phase is Phase.REJECTED:
             cause = Cause.STATUS_TIMED_OUT if is_live else connection.cause
             detail = connection.detail.removeprefix(f"{observer.name}: ")
@@ -185,7 +186,8 @@ def _may_go_on(incident: Incident, facts: Facts) -> bool:
 
 def _without_logged_problem(facts: Facts) -> Summary:
     """Logs never prove that the cluster is healthy, because they do not show writes that work."""
-    evidence, leader = facts.evidence, facts.leadership.leader
+    evidence = facts.evidence
+    leader = facts.leadership.leader
     if not evidence.valid:
         return Summary(Health.UNKNOWN, "Unknown", "The logs do not show the state of any member at this time.")
     if leader is None:
@@ -214,7 +216,9 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
 
 def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
     """The cluster is only healthy if that is proved."""
-    state, evidence, leadership = facts.state, facts.evidence, facts.leadership
+    state = facts.state
+    evidence = facts.evidence
+    leadership = facts.leadership
     if any(not loss.value.node and not loss.value.is_confirmed for loss in state.data_losses):
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Summary(Health.UNKNOWN, "Data may be lost", text)

@@ -45,7 +45,8 @@ def check_cluster(
     """
     if reading.ended_simulation:
         simulated = {name: _blank(other) for name, other in state.observers.items() if other.is_simulated}
-        state, before = _forget_cluster(state, simulated), _blank(before)
+        state = _forget_cluster(state, simulated)
+        before = _blank(before)
     checked = Checked(state, before, reading)
     if reading.report.cluster_id:
         checked = _by_cluster_id(checked, observation)
@@ -76,7 +77,15 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
     state, before, reading, events = checked
     if is_simulated and not before.is_simulated and _was_real(state):
         state = replace(state, mixes_simulation=True)
-        events = (inferred("simulation_began", "", OtherCluster(is_simulated=True), observation, None),)
+        events = (
+            inferred(
+                event_type="simulation_began",
+                node="",
+                body=OtherCluster(is_simulated=True),
+                observation=observation,
+                before=None,
+            ),
+        )
     listed = _listed(reading.report, is_simulated=is_simulated)
     ours = _our_lists(state)
     known = frozenset[str]().union(*ours.values())
@@ -97,7 +106,11 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
     # In the first seconds, the order of the responses is chance. `continuation.py` compares with the last run.
     if not is_simulated and (was_ours or any(has_waited(state, other) for other in state.observers.values())):
         members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
-        events = (inferred("unknown_members", "", OtherCluster(members), observation, None),)
+        events = (
+            inferred(
+                event_type="unknown_members", node="", body=OtherCluster(members), observation=observation, before=None
+            ),
+        )
     return _switch_cluster(Checked(state, before, reading, events), ours, group, observation)
 
 

@@ -26,7 +26,8 @@ _FIGURES: Final = {"latency", "uptime", "started_ns", "metrics", "lacking_metric
 
 def is_calm(state: ClusterState, evidence: Evidence) -> bool:
     """Return whether the verdict that was just reached from `evidence` can stand: no trouble, and no timer running."""
-    health, settled_ns = state.health, state.now_ns - ELECTION_NS
+    health = state.health
+    settled_ns = state.now_ns - ELECTION_NS
     has_aftermath = state.open_incidents or state.recent_findings or state.changes or state.data_losses
     if health.findings or has_aftermath or state.writes.slow_ns or health.leader is None:
         return False
@@ -50,7 +51,8 @@ def after_message(state: ClusterState, before: ObserverState, after: ObserverSta
 
 
 def _is_routine(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
-    old, new = before.report, after.report
+    old = before.report
+    new = after.report
     fields = zip(MemberReport.__struct_fields__, astuple(old), astuple(new), strict=True)
     changed = {name for name, was, now in fields if was is not now and name not in _FIGURES and was != now}
     if old.members and new.members and old.members.value == new.members.value:
@@ -66,7 +68,8 @@ def _link(observer: ObserverState) -> tuple[object, ...]:
 def _keeps_pace(state: ClusterState, report: MemberReport) -> bool:
     """Return whether a status repeats the last one, with indices that have risen if and only if writes work."""
     *earlier, status = report.statuses
-    highest, commit_index = state.writes.highest, status.commit_index
+    highest = state.writes.highest
+    commit_index = status.commit_index
     if not earlier or highest is None or commit_index is None:
         return False
     last = replace(earlier[-1], after_ns=status.after_ns, at_ns=status.at_ns)
@@ -120,7 +123,8 @@ def _with_latest_evidence(health: ClusterHealth, evidence: Evidence) -> ClusterH
     contacts = evidence.contacts(health.leader or "")
 
     def renewed(reason: Reason) -> Reason:
-        contact, own = contacts.get(reason.about), evidence.valid.get(reason.about)
+        contact = contacts.get(reason.about)
+        own = evidence.valid.get(reason.about)
         if reason.evidence is None or (contact is not None and reason.evidence == contact.observation):
             return reason
         return replace(reason, evidence=evidence.latest_report if own is None else own.report.last_report)

@@ -302,7 +302,8 @@ class ObserverState(Struct, frozen=True, gc=False):
     @property
     def answers_without_status(self) -> bool:
         """Whether the server is connected, but has sent errors in place of two statuses. One failure can be chance."""
-        period_ns, topic = self.capabilities.status_period_ns, self.traffic.topics[Topic.STATUS]
+        period_ns = self.capabilities.status_period_ns
+        topic = self.traffic.topics[Topic.STATUS]
         last_ns = max(self.freshness.last_status_ns or 0, topic.resumed_ns)
         if self.error is None or self.error.at_ns <= last_ns or not topic.requested:
             return False
@@ -752,7 +753,8 @@ def observers_by_node(observers: Iterable[ObserverState], *, connected_only: boo
 def _is_more_current(observer: ObserverState, other: ObserverState) -> bool:
     if observer.freshness.is_stale != other.freshness.is_stale:
         return other.freshness.is_stale
-    role, other_role = observer.report.role, other.report.role
+    role = observer.report.role
+    other_role = other.report.role
     if role is not None and other_role is not None and role.value is not other_role.value:
         # Two nodes with one id report in turns. The latest report would make that a change of the role each time.
         return role.at_ns > other_role.at_ns

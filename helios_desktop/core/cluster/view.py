@@ -79,7 +79,9 @@ def after_report(
     Returns:
         The new state, and the events that follow from the change.
     """
-    old, new, members = before.report, after.report, state.members
+    old = before.report
+    new = after.report
+    members = state.members
     events: list[Event] = []
     for restart in _restarts(state, old, new):
         state = _with_restart(state, restart)
@@ -89,14 +91,32 @@ def after_report(
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)
         state = state if state.members is members else replace(state, outdated=Outdated.VERDICT)
-        events += (inferred("peer_change", change.peer_id, change, observation, old.last_report) for change in changes)
+        events += (
+            inferred(
+                event_type="peer_change",
+                node=change.peer_id,
+                body=change,
+                observation=observation,
+                before=old.last_report,
+            )
+            for change in changes
+        )
     if has_status and new.node in state.members:
         state = replace(state, writes=track_progress(state.writes, after))
     term = new.present_term
     if term is not None and term > (state.term or 0):
         if state.term is not None:
             events.append(
-                _after(inferred("term_change", "", TermChange(state.term, term), observation, old.last_report), before)
+                _after(
+                    inferred(
+                        event_type="term_change",
+                        node="",
+                        body=TermChange(state.term, term),
+                        observation=observation,
+                        before=old.last_report,
+                    ),
+                    before,
+                )
             )
         state = replace(state, term=term)
     is_due = state.members is not members or _is_update_due(state, before, after, has_status=has_status)
@@ -127,7 +147,9 @@ def _check_for_data_loss(
     old_index = 0 if state.writes.highest is None else state.writes.highest.value
     new_index = after.report.statuses[-1].progress or 0
     body = ClusterReset(state.term or 0, after.report.present_term or 0, old_index, new_index)
-    event = inferred("cluster_reset", "", body, observation, before.report.last_report)
+    event = inferred(
+        event_type="cluster_reset", node="", body=body, observation=observation, before=before.report.last_report
+    )
     return replace(state, term=None, members={}, nodes={}, writes=WriteHistory()), [event]
 
 
@@ -307,7 +329,9 @@ def _with_blind_spans(state: ClusterState) -> ClusterState:
 
 
 def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[LeadershipSpan, ...]:
-    spans, now_ns, leader = evidence.state.leaderships, evidence.now_ns, leadership.leader
+    spans = evidence.state.leaderships
+    now_ns = evidence.now_ns
+    leader = leadership.leader
     last = next(reversed(spans), None)
     if last is not None and last.leader == leader and last.term is None and last.until_ns is None:
         return spans if leadership.term is None else (*spans[:-1], replace(last, term=leadership.term))
@@ -318,7 +342,12 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
         spans = (*spans[:-1], replace(last, until_ns=now_ns))
     if leader is None:
         return spans
-    elected_ns = last.elected_ns if last is not None and is_same else now_ns if _is_seen(evidence, leadership) else None
+    if last is not None and is_same:
+        elected_ns = last.elected_ns
+    elif _is_seen(evidence, leadership):
+        elected_ns = now_ns
+    else:
+        elected_ns = None
     return (*spans[1 - MAX_SPANS :], LeadershipSpan(leader, leadership.term, now_ns, None, elected_ns))
 
 
@@ -362,7 +391,9 @@ def _is_lost(facts: Facts, node: str) -> bool:
 
 
 def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
-    state, evidence, leadership = facts.state, facts.evidence, facts.leadership
+    state = facts.state
+    evidence = facts.evidence
+    leadership = facts.leadership
     findings.sort(key=lambda finding: _LEVELS.index(finding.level))
     members = {node: _with_label(member, findings) for node, member in facts.members.items()}
     voters = [members[node].reachability for node in evidence.voters]
@@ -386,24 +417,24 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         if member.reason and not (member.is_lost and member.id in explained)
     )
     return ClusterHealth(
-        level,
-        headline,
-        detail,
-        _level_since_ns(state, level, findings, is_partial=is_partial),
-        facts.writes.writes,
-        facts.writes.text,
-        leadership.exists,
-        leadership.leader,
-        None if leadership.leader is None else election_time_ns(state, state.leaderships[-1]),
-        leadership.term,
-        Votes(left, len(voters), evidence.quorum),
-        tolerance,
-        members,
-        tuple(findings),
-        tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
-        adviser_of(evidence.state.observers.values()).blind_spot(evidence),
-        is_partial,
-        _was_healthy(state) if level is Health.UNKNOWN else None,
+        level=level,
+        headline=headline,
+        detail=detail,
+        since_ns=_level_since_ns(state, level, findings, is_partial=is_partial),
+        writes=facts.writes.writes,
+        writes_text=facts.writes.text,
+        has_leader=leadership.exists,
+        leader=leadership.leader,
+        leader_since_ns=None if leadership.leader is None else election_time_ns(state, state.leaderships[-1]),
+        term=leadership.term,
+        votes=Votes(left, len(voters), evidence.quorum),
+        tolerance=tolerance,
+        members=members,
+        findings=tuple(findings),
+        reasons=tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
+        blind_spot=adviser_of(evidence.state.observers.values()).blind_spot(evidence),
+        is_partial=is_partial,
+        was_healthy_ns=_was_healthy(state) if level is Health.UNKNOWN else None,
     )
 
 
@@ -461,9 +492,11 @@ def _leader_events(
     if old is None or old.leader != new.leader or (old.term or new.term) != new.term:
         body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
         if old is not None and _is_hearsay(after, old, new):
-            yield inferred("leader_change", new.leader, body, observation, None)
+            yield inferred(event_type="leader_change", node=new.leader, body=body, observation=observation, before=None)
         else:
-            event = inferred("leader_change", new.leader, body, observation, previous)
+            event = inferred(
+                event_type="leader_change", node=new.leader, body=body, observation=observation, before=previous
+            )
             yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
 
 
@@ -475,13 +508,21 @@ def _is_hearsay(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -
 
 
 def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observation) -> Event:
-    reason, observer = f"no watched {state.noun} has a leader", None
+    reason = f"no watched {state.noun} has a leader"
+    observer = None
     if old.leader not in state.health.members:
         reason = "it was removed"
     elif state.has_hindsight:
         # No member has logged anything at this time: they only notice it after their election timeout.
-        reason, observer = "later log lines show that it had no majority by then", MONITOR
-    event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
+        reason = "later log lines show that it had no majority by then"
+        observer = MONITOR
+    event = inferred(
+        event_type="leader_lost",
+        node=old.leader,
+        body=LeaderLost(old.leader, old.term, reason),
+        observation=observation,
+        before=None,
+    )
     return event if observer is None else replace(event, observer=observer)
 
 
@@ -509,7 +550,13 @@ def _member_events(before: ClusterState, after: ClusterState, observation: Obser
             event = inferred("node_unreachable", node, body, observation, shown_by)
             yield replace(event, after_ns=member.took_part_ns)
         elif lost_ns is not None and responds and _lost_since_ns(after, node) is None:
-            event = inferred("node_reachable", node, NodeReach(node, "", lost_ns), observation, shown_by)
+            event = inferred(
+                event_type="node_reachable",
+                node=node,
+                body=NodeReach(node, "", lost_ns),
+                observation=observation,
+                before=shown_by,
+            )
             yield replace(event, after_ns=None)
 
 
@@ -518,7 +565,8 @@ def _lost_since_ns(state: ClusterState, node: str) -> int | None:
 
     It is back if it is reachable, or if it was silent and now reports that it follows. Unknown does not count.
     """
-    lost_ns, has_followed = None, False
+    lost_ns = None
+    has_followed = False
     for span in reversed(state.role_spans.get(node, ())):
         is_back = has_followed and span.reachability is Reachability.UNREACHABLE
         if span.role is None or span.reachability is Reachability.REACHABLE or is_back:

@@ -78,14 +78,14 @@ def _as_gateway(text: str) -> str:
 
 
 GATEWAY: Final = ConnectChoice(
-    "Helios gateway",
-    "Address and login",
-    "Addresses",
-    "https://gateway.example.com:8443",
-    "One per line: each node's gateway, or a recorder.",
-    (*LOGIN, "name"),
-    "Token, certificates, label",
-    ("token", *FILES, *VERIFICATION),
+    title="Helios gateway",
+    subtitle="Address and login",
+    label="Addresses",
+    example="https://gateway.example.com:8443",
+    hint="One per line: each node's gateway, or a recorder.",
+    rows=(*LOGIN, "name"),
+    more_title="Token, certificates, label",
+    more_rows=("token", *FILES, *VERIFICATION),
     has=lambda address: address.is_helios,
     qualify=_as_gateway,
 )

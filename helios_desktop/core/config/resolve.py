@@ -319,11 +319,11 @@ def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
     if source.key_file and not source.cert_file:
         raise InvalidOptionError("A private key needs its certificate: add --cert FILE.")
     return Tls(
-        str(source.ca_file or saved.ca_file),
-        str(source.cert_file or saved.cert_file),
-        str(source.key_file or "") if source.cert_file else saved.key_file,
-        _server_name(source.tls_server_name or saved.tls_server_name),
-        source.insecure_skip_tls_verify or saved.insecure_skip_tls_verify,
+        ca_file=str(source.ca_file or saved.ca_file),
+        cert_file=str(source.cert_file or saved.cert_file),
+        key_file=str(source.key_file or "") if source.cert_file else saved.key_file,
+        server_name=_server_name(source.tls_server_name or saved.tls_server_name),
+        skips_verify=source.insecure_skip_tls_verify or saved.insecure_skip_tls_verify,
     )
 
 

@@ -128,14 +128,16 @@ def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
     section = sections.get(path[0])
     keys = {name: [setting.path[-1] for setting in other.settings] for name, other in sections.items()}
     if section is None:
-        unknown, known = path[:1], list(sections)
+        unknown = path[:1]
+        known = list(sections)
     else:
         for setting in section.settings:
             if setting.path == path[: len(setting.path)]:
                 return Mistake(line_of(text, path), f"“{'.'.join(path[1:])}” must be {setting.wanted}.")
         if len(path) == 1:
             return Mistake(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
-        unknown, known = path[:2], keys[section.name]
+        unknown = path[:2]
+        known = keys[section.name]
     key = unknown[-1]
     owner = next((name for name in keys if key in keys[name]), "")
     reason = f"Unknown key “{key}”; it belongs in the section [{owner}]." if owner else unknown_key(key, known)

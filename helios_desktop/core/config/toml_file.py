@@ -132,7 +132,8 @@ def line_of(text: str, path: Sequence[str]) -> int:
         path: The names from the top level down, such as ("window", "theme").
     """
     table: tuple[str, ...] = ()
-    deepest, found = 0, 1
+    deepest = 0
+    found = 1
     for number, line in enumerate(text.split("\n"), 1):
         if line.lstrip().startswith("["):
             here = table = _path_in(line)
@@ -140,7 +141,8 @@ def line_of(text: str, path: Sequence[str]) -> int:
             here = (*table, *_path_in(line.partition("=")[0] + "= 0"))
         depth = len(list(takewhile(lambda names: names[0] == names[1], zip(here, path, strict=False))))
         if depth > deepest:
-            deepest, found = depth, number
+            deepest = depth
+            found = number
     return found
 
 

@@ -79,7 +79,8 @@ def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
         event: The row's event; None if it has none.
         zone: The time zone; None for local time.
     """
-    at, about = moment(row.at_ns, zone), ", ".join(subjects_of(row, event))
+    at = moment(row.at_ns, zone)
+    about = ", ".join(subjects_of(row, event))
     data, extra = (row_data(row), {}) if event is None else event_data(event)
     texts = map(_as_text, (about, row.type, plain_numbers(row.text), plain_numbers(row.duration), row.observer))
     details = _as_json(is_derived(row, event)), _as_json(data), _as_json(extra) if extra else ""

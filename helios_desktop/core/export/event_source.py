@@ -39,12 +39,14 @@ class KeptTimeline:
             with self._lock, ExitStack() as stack:
                 if self._opened is None:
                     reader = None if source.path is None else open_reader(source.path)
-                    self._opened, self._is_fed = (reader, Timeline(reader)), False
+                    self._opened = (reader, Timeline(reader))
+                    self._is_fed = False
                 reader, timeline = self._opened
                 if reader is not None:
                     stack.enter_context(reading(reader.path))
                     stack.enter_context(reader.snapshot())
-                live, self._is_fed = None if self._is_fed else source.live, True
+                live = None if self._is_fed else source.live
+                self._is_fed = True
                 timeline.update(live)
                 yield reader, timeline
         finally:
@@ -126,7 +128,8 @@ class SourceReader:
         Each observation comes once, and clock ticks are left out. If the query is only a time range and there is a
         recording, all observations in that range are yielded, including those that led to no row.
         """
-        chosen, live = self.query.filter, self.source.live
+        chosen = self.query.filter
+        live = self.source.live
         if self.reader is None or self.query != Query(
             ALL_KINDS, EventFilter(since_ns=chosen.since_ns, until_ns=chosen.until_ns)
         ):
@@ -146,7 +149,9 @@ def source_of(cluster: ClusterSource) -> EventSource:
 
     Call it in the event loop's thread.
     """
-    config, recording_path, log = cluster.config, cluster.recording_path, cluster.log
+    config = cluster.config
+    recording_path = cluster.recording_path
+    log = cluster.log
     addresses = tuple(str(address) for address in config.addresses)
     if recording_path is not None and cluster.recording is None:
         return EventSource(recording_path, None, config.name, addresses)

@@ -132,7 +132,11 @@ class Format(StrEnum):
         """Declare a format."""
         self = str.__new__(cls, name)
         self._value_ = name
-        self.label, self.suffix, self.description, self.lines, self.header = label, suffix, description, lines, header
+        self.label = label
+        self.suffix = suffix
+        self.description = description
+        self.lines = lines
+        self.header = header
         return self
 
     CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), lambda _meta, _zone: csv_header()

@@ -140,8 +140,12 @@ def _template_values(
     *,
     about: tuple[str, int] | None,
 ) -> dict[str, object]:
-    summary, span = recorded.summary, recorded.span
-    manifest, reader, sessions, missing = recorded.manifest, recorded.reader, summary.sessions, summary.missing
+    summary = recorded.summary
+    span = recorded.span
+    manifest = recorded.manifest
+    reader = recorded.reader
+    sessions = summary.sessions
+    missing = summary.missing
     described = _described(summary, about)
     descriptions = [
         describe_incident(incident.incident, _end_state(incident), clock.zone, incident.end_ns)
@@ -153,7 +157,8 @@ def _template_values(
     measured = [] if summary.incidents else checked_curves(span, summary.end.source)
     recorded.fill(curves + overview + measured, job)
     checked = what_was_checked(summary, measured)
-    timeline, within = read_timeline(reader), EventFilter(since_ns=span[0], until_ns=span[1])
+    timeline = read_timeline(reader)
+    within = EventFilter(since_ns=span[0], until_ns=span[1])
     listed, note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
     lines, more_lines = _story(timeline, within, clock)
     unjudged = ["The recording was not analyzed"] if reader.lacks_events() else []
@@ -175,7 +180,13 @@ def _template_values(
             (description, chart(summary, own, clock, description, timeline.periods()))
             for description, own in zip(descriptions, curves, strict=True)
         ],
-        "overview": next((chart(summary, own, clock, None, timeline.periods()) for own in overview), None),
+        "overview": next(
+            (
+                chart(summary=summary, curves=own, clock=clock, description=None, rows=timeline.periods())
+                for own in overview
+            ),
+            None,
+        ),
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
         "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
@@ -208,7 +219,8 @@ def _end_state(incident: ReportedIncident) -> ClusterState:
 
 
 def _overlap(wanted: Range, span: Range) -> Range:
-    since_ns, until_ns = max(wanted[0], span[0]), min(wanted[1], span[1])
+    since_ns = max(wanted[0], span[0])
+    until_ns = min(wanted[1], span[1])
     return (since_ns, until_ns) if since_ns < until_ns else span
 
 
@@ -246,7 +258,11 @@ def _story(timeline: Timeline, within: EventFilter, clock: TimeFormatter) -> tup
 def _sign(row: Row) -> str:
     if row.incident is not None:
         return {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}.get(row.severity, "back")
-    return "leader" if row.is_election else "gap" if row.duration_ns else "back"
+    if row.is_election:
+        return "leader"
+    if row.duration_ns:
+        return "gap"
+    return "back"
 
 
 def _with_quotes(event: Event) -> Event:

@@ -105,7 +105,9 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     missing = [GRAPHS[key].title for graph in curves if (key := graph.keys[0]) in GRAPHS and key not in measured]
     seen, unseen = _rules_without_graphs(summary.sessions, measured)
     length = age_text(_observed_ns(summary))
-    members, leader, writes = _members_text(summary), _leader_text(summary), _writes_text(summary)
+    members = _members_text(summary)
+    leader = _leader_text(summary)
+    writes = _writes_text(summary)
     if logged_ns := sum(_overlap_ns(part, 0, part.end.logged_until_ns or 1) for part in summary.sessions):
         logged = f"For {age_text(logged_ns)} there are only logs, which show neither writes nor measurements."
         writes = f"{logged} After that: {writes[0].lower()}{writes[1:]}"
@@ -244,15 +246,15 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     names = [name for name, value in values.items() if value == worst]
     usual = next(curve for line, curve in lines if line.name in names).usual(())
     return Measured(
-        kind.title,
-        kind.value_text(worst),
-        "lowest" if kind.is_low_bad else "peak",
-        UNKNOWN if usual is None else kind.usual_text(usual),
-        kind.quantity.text(kind.threshold) if math.isfinite(kind.threshold) else "",
-        "all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
-        sum(curve.samples for _key, curve in lines),
-        worst > kind.threshold,
-        kind.explanation,
+        title=kind.title,
+        worst=kind.value_text(worst),
+        word="lowest" if kind.is_low_bad else "peak",
+        usual=UNKNOWN if usual is None else kind.usual_text(usual),
+        limit=kind.quantity.text(kind.threshold) if math.isfinite(kind.threshold) else "",
+        member="all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
+        samples=sum(curve.samples for _key, curve in lines),
+        is_high=worst > kind.threshold,
+        explanation=kind.explanation,
     )
 
 
@@ -304,6 +306,7 @@ def _keys(rule: Rule) -> list[str]:
 
 def _facts_at_ends(sessions: Sequence[RecordedPart]) -> Iterator[Facts]:
     for state in (session.end for session in sessions if session.end.health.members):
-        evidence, members = Evidence(state), state.health.members
+        evidence = Evidence(state)
+        members = state.health.members
         leadership = find_leadership(evidence)
         yield Facts(state, evidence, leadership, members, judge_writes(evidence, leadership, members))

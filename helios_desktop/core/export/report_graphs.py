@@ -71,7 +71,8 @@ def axis_ticks(span: Range, clock: TimeFormatter) -> list[AxisLabel]:
 
     `span` is the start and the end of the axis. `clock` supplies the zone.
     """
-    since_s, until_s = span[0] / NS, span[1] / NS
+    since_s = span[0] / NS
+    until_s = span[1] / NS
     labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
     found = [AxisLabel(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
     return [tick for tick in found if 3 <= tick.x <= 97]
@@ -103,7 +104,13 @@ class Bar:
 def _periods(summary: RangeSummary) -> Iterator[Period]:
     for part in summary.sessions:
         marks = tuple(row.incident for row in summary.incidents if row.end_ns > part.since_ns)
-        yield Period(part.since_ns, part.until_ns, structs.replace(part.end, role_spans=part.roles), {}, marks)
+        yield Period(
+            since_ns=part.since_ns,
+            until_ns=part.until_ns,
+            state=structs.replace(part.end, role_spans=part.roles),
+            series={},
+            incidents=marks,
+        )
 
 
 def _lane(parts: Iterable[Part], span: Range, clock: TimeFormatter) -> list[Bar]:
@@ -128,11 +135,14 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: TimeFo
         clock: Formats the times in the tooltip.
         name: The beginning of the tooltip, and the label for the kinds that have one.
     """
-    x, end = percent(times[0], span), percent(times[1], span)
-    since_ns, last = times[0], bars[-1] if bars else None
+    x = percent(times[0], span)
+    end = percent(times[1], span)
+    since_ns = times[0]
+    last = bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
         if last.text in ("", name):
-            x, since_ns = last.x, bars.pop().since_ns
+            x = last.x
+            since_ns = bars.pop().since_ns
         elif last.width <= _MIN_WIDTH:  # too narrow to be seen
             x = bars.pop().x
     is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
@@ -160,7 +170,8 @@ class Curve:
         self._span = span
         self._last_s = -math.inf
         self.samples = 0
-        self._low, self._high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
+        self._low = np.full(COLUMNS, np.inf)
+        self._high = np.full(COLUMNS, -np.inf)
         self._held = np.full(COLUMNS, np.nan)
         self.first = np.zeros(COLUMNS)
         self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
@@ -189,9 +200,11 @@ class Curve:
             breaks_s: The times of the samples that begin a new line.
             max_gap_s: A longer time between two samples also begins a new line.
         """
-        since_s, until_s = self._span[0] / NS, self._span[1] / NS
+        since_s = self._span[0] / NS
+        until_s = self._span[1] / NS
         is_within = (times_s >= since_s) & (times_s < until_s) & (times_s > self._last_s)
-        times_s, values = times_s[is_within], values[is_within]
+        times_s = times_s[is_within]
+        values = values[is_within]
         if not len(times_s):
             return
         self.samples += len(times_s)
@@ -227,7 +240,8 @@ class Curve:
     def usual(self, unusual: Sequence[SpanS]) -> float | None:
         """Return the `usual_value` outside of these times."""
         has_sample = np.isfinite(self._low[self.columns])
-        times_s, values = self.extremes().times_s[::2], self.first[self.columns]
+        times_s = self.extremes().times_s[::2]
+        values = self.first[self.columns]
         return usual_value(Samples(times_s[has_sample], values[has_sample], np.empty(0)), unusual)
 
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: SpanS = (0, math.inf)) -> str:
@@ -239,14 +253,17 @@ class Curve:
             within: Only this time is drawn, in epoch seconds.
         """
         points: list[str] = []
-        lows, highs, is_connected = self.low, self.high, self._is_connected | np.isfinite(self._held)
+        lows = self.low
+        highs = self.high
+        is_connected = self._is_connected | np.isfinite(self._held)
         first, end = ((at_s * NS - self._span[0]) / (self._span[1] - self._span[0]) * COLUMNS for at_s in within)
         for column in (column for column in self.columns if first < column + 1 <= end):
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
             joint = "L" if points and is_connected[column] else "M"
             if is_stepped and joint == "L":
                 points.append(f"H{x:.1f}")
-            low, high = y_of(lows[column]), y_of(highs[column])
+            low = y_of(lows[column])
+            high = y_of(highs[column])
             points.append(f"{joint}{x:.1f} {low:.1f}" + (f"V{high:.1f}" if high < low - 0.05 else "h0.1"))
         return "".join(points)
 
@@ -263,7 +280,8 @@ class Curves:
     """
 
     def __init__(self, span: Range, keys: Sequence[str]) -> None:
-        self.span, self.keys = span, keys
+        self.span = span
+        self.keys = keys
         self._curves: dict[SeriesKey, Curve] = {}
         self._known: set[SeriesKey] = set()
         self.senders = set(senders_of(()))
@@ -276,9 +294,11 @@ class Curves:
             until_ns: The end of its run, beyond which no value holds.
             is_new_run: The monitor was started again before this block, so no line leads to it.
         """
-        for curve in self._curves.values() if is_new_run else ():
-            curve.end_line()
-        keys, wanted = set(store.keys()), set[SeriesKey]()
+        if is_new_run:
+            for curve in self._curves.values():
+                curve.end_line()
+        keys = set(store.keys())
+        wanted = set[SeriesKey]()
         if keys != self._known:
             self._known = keys
             wanted = {line.key for shown in self._definitions(keys) for line in shown.lines(keys, ClusterState())}
@@ -378,12 +398,15 @@ def graph(
     """
     names = list(dict.fromkeys(line.name for line, _ in found))[:_MAX_LINES]  # a member can have several series
     found = [(line, curve) for line, curve in found if line.name in names and line.is_drawn]
-    row, state = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found])), ClusterState()
+    row = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found]))
+    state = ClusterState()
     period = Period(*span, state, {line.key: curve.extremes() for line, curve in found}, ())
     half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2
     focus_s = during and (during[0] / NS - half_column_s, during[1] / NS + half_column_s)
     row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
-    axis, reading, y_of = row.axis, row.extreme() or GraphReading(), partial(y_on, row.axis)
+    axis = row.axis
+    reading = row.extreme() or GraphReading()
+    y_of = partial(y_on, row.axis)
     main = [(line, curve) for line, curve in found if line in [read.line for read in row.read_lines]] or found
     worst_line, worst = max(main, key=lambda pair: (pair[0].name == reading.line, pair[1].high.max()))
     if during is None and not worst_line.key.is_bound:
@@ -407,14 +430,14 @@ def graph(
         line.y = y
     is_high = max(curve.high.max() for _line, curve in main) > shown.threshold > axis.low
     return ReportGraph(
-        shown.title,
-        reading.value,
-        reading.extreme,
-        reading.detail,
-        lines,
-        [(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(shown.quantity.tick, 5)],
-        (y_of(shown.threshold), shown.threshold_text) if is_high else None,
-        axis.is_log,
+        title=shown.title,
+        extreme=reading.value,
+        word=reading.extreme,
+        usual=reading.detail,
+        lines=lines,
+        ticks=[(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(shown.quantity.tick, 5)],
+        threshold=(y_of(shown.threshold), shown.threshold_text) if is_high else None,
+        is_log=axis.is_log,
     )
 
 
@@ -475,7 +498,8 @@ def chart(
     lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
     if (faults := list(_fault_lane(rows, span))) or lanes:
         lanes.append(("Faults", faults))
-    colours, during = member_colours(nodes), None if description is None else description.span_ns
+    colours = member_colours(nodes)
+    during = None if description is None else description.span_ns
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     found = [*missing, *bands(periods, *span)]
     outages = [band for band in found if band.outage]
@@ -495,20 +519,29 @@ def chart(
         for shown, lines in curves.graphs(summary.end)
     ]
     return Chart(
-        lanes,
-        max(0, len(nodes) - MAX_LANES),
-        graphs,
-        _shades(found, span, clock),
-        axis_ticks(span, clock),
+        lanes=lanes,
+        more_lanes=max(0, len(nodes) - MAX_LANES),
+        graphs=graphs,
+        shades=_shades(found, span, clock),
+        ticks=axis_ticks(span, clock),
     )
 
 
 def _fault_lane(rows: Sequence[Row], span: Range) -> Iterator[Bar]:
     for bar in fault_bars(rows):
-        x, end = percent(bar.since_ns, span), percent(bar.until_ns or span[1], span)
+        x = percent(bar.since_ns, span)
+        end = percent(bar.until_ns or span[1], span)
         if x < 100 and end > 0:
-            kind, title = "lost" if bar.is_critical else "affected", " ".join(row.text for row in bar.rows[:_MAX_LINES])
-            yield Bar(kind, round(x, 2), round(max(end - x, _MIN_WIDTH), 2), bar.label, title, bar.since_ns)
+            kind = "lost" if bar.is_critical else "affected"
+            title = " ".join(row.text for row in bar.rows[:_MAX_LINES])
+            yield Bar(
+                kind=kind,
+                x=round(x, 2),
+                width=round(max(end - x, _MIN_WIDTH), 2),
+                text=bar.label,
+                title=title,
+                since_ns=bar.since_ns,
+            )
 
 
 def _shades(found: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Bar]:
@@ -523,5 +556,7 @@ def _shades(found: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Ba
                 width = max(percent(times[1], span) - x, _MIN_WIDTH)
                 text = outage.text if outage and kind == "stop" else ""
                 place = kind, round(x / _MIN_WIDTH), round(width / _MIN_WIDTH)
-                bars[place] = Bar(kind, round(x, 2), round(width, 2), text, title, times[0])
+                bars[place] = Bar(
+                    kind=kind, x=round(x, 2), width=round(width, 2), text=text, title=title, since_ns=times[0]
+                )
     return [bars[place] for place in sorted(bars)]

@@ -127,4 +127,12 @@ def _read_session(reader: JournalReader, part: TimeSlice, span: Range, *, is_las
     since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
     is_cut = len(found) >= MAX_INCIDENT_EVENTS
     roles = all_roles(reader, part.run, part.first_ns, after.state)
-    return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut)
+    return RecordedPart(
+        since_ns=since_ns,
+        until_ns=until_ns,
+        begin=begin.state,
+        end=after.state,
+        events=found,
+        roles=roles,
+        is_cut=is_cut,
+    )

@@ -131,7 +131,8 @@ def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Seve
         The rank of the danger to the data, the outage's minimum and maximum duration in nanoseconds (both -1 without
         an outage), and the severity.
     """
-    incident, outage = reported_incident.incident, reported_incident.incident.outage
+    incident = reported_incident.incident
+    outage = reported_incident.incident.outage
     danger = max(map(_danger, incident.faults))
     lengths_ns = (-1, -1) if outage is None else (outage.shortest_ns, outage.longest_ns or 0)
     return danger, *lengths_ns, incident.severity
@@ -157,7 +158,8 @@ def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, st
         title = SOURCES[summary.end.source].wording.no_incidents
         return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
     main = max(reversed(summary.incidents), key=importance)
-    incident, more = main.incident, len(summary.incidents) - 1
+    incident = main.incident
+    more = len(summary.incidents) - 1
     reason = [f"There were {len(summary.incidents)} incidents." if more else main.row.sentence]
     if _danger(worst := max(incident.faults, key=_danger)):
         title = "Data may have been lost" if worst.is_probable else _DATA_TITLES[worst.cause]

@@ -61,10 +61,13 @@ def bands_between(periods: Sequence[Period]) -> list[Band]:
 
 
 def _bands_of(period: Period) -> Iterator[Band]:
-    state, first_ns, last_ns = period.state, period.since_ns, period.until_ns
+    state = period.state
+    first_ns = period.since_ns
+    last_ns = period.until_ns
     off = off_spans(state, Topic.STATUS)
     for blind in state.blind_spans:
-        since_ns, end_ns = max(blind.since_ns, first_ns), min(blind.until_ns or last_ns, last_ns)
+        since_ns = max(blind.since_ns, first_ns)
+        end_ns = min(blind.until_ns or last_ns, last_ns)
         # While only the status is turned off, the other graphs have data. It takes a period to stop and to resume.
         for gap in off:
             if gap.since_ns < end_ns and since_ns < (gap.until_ns or last_ns):

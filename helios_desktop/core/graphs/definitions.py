@@ -217,11 +217,11 @@ def standard_graphs() -> list[GraphDefinition]:
     return [
         latency,
         GraphDefinition(
-            ROUND_TRIP,
-            "Average round trip",
-            LATENCIES,
-            partial(_by_name, "round_trip"),
-            round_trip,
+            key=ROUND_TRIP,
+            title="Average round trip",
+            quantity=LATENCIES,
+            lines=partial(_by_name, "round_trip"),
+            explanation=round_trip,
             caption="From the leader to each follower, moving average",
             highest=latency.highest,
             placeholder=lambda state: (
@@ -244,17 +244,25 @@ def standard_graphs() -> list[GraphDefinition]:
             is_low_bad=True,
         ),
         GraphDefinition(
-            LAG,
-            "Lag",
-            COUNTS,
-            partial(_by_name, "lag"),
-            lag,
+            key=LAG,
+            title="Lag",
+            quantity=COUNTS,
+            lines=partial(_by_name, "lag"),
+            explanation=lag,
             topic=Topic.STATUS,
             note=_catch_up_text,
             placeholder=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
             is_of_followers=True,
         ),
-        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True),
+        GraphDefinition(
+            key=TERM,
+            title="Term",
+            quantity=COUNTS,
+            lines=_term_lines,
+            explanation=term,
+            topic=Topic.STATUS,
+            is_stepped=True,
+        ),
     ]
 
 
@@ -315,17 +323,19 @@ def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
     """`rpcs` has "" for AppendEntries. The other kinds have a value only when one was sent."""
     is_rare = rpcs[0] not in ("", ALL_RPCS)
     return GraphDefinition(
-        LATENCY,
-        f"{rpcs[0] if is_rare else 'Latency'} {statistic}",
-        LATENCIES,
-        partial(_latency_lines, rpcs, _stats_in(statistic)),
-        f"{_STATISTICS[statistic]} from the leader to each follower.",
+        key=LATENCY,
+        title=f"{rpcs[0] if is_rare else 'Latency'} {statistic}",
+        quantity=LATENCIES,
+        lines=partial(_latency_lines, rpcs, _stats_in(statistic)),
+        explanation=f"{_STATISTICS[statistic]} from the leader to each follower.",
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
         topic=Topic.LATENCY,
-        placeholder=(lambda _state: "No RPC of this kind was sent in this period.")
-        if is_rare
-        else partial(_latency_placeholder, is_mix=rpcs[0] == ALL_RPCS),
+        placeholder=(
+            (lambda _state: "No RPC of this kind was sent in this period.")
+            if is_rare
+            else partial(_latency_placeholder, is_mix=rpcs[0] == ALL_RPCS)
+        ),
         threshold=SLOW_MS if statistic == "p50" and not is_rare else math.inf,
         valid_s=math.inf if is_rare else FRESH_S,
         is_of_followers=True,
@@ -433,15 +443,19 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """
     return [
         GraphDefinition(
-            LATENCY,
-            f"Latency of {rpc}",
-            LATENCIES,
-            partial(_range_lines, rpc),
-            f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
-            "While they prove to be totals, the main line is the mean between two messages.",
-            caption="between two messages, computed from the server's totals"
-            if _has_totals(rpc, keys)
-            else "as the gateway sends it",
+            key=LATENCY,
+            title=f"Latency of {rpc}",
+            quantity=LATENCIES,
+            lines=partial(_range_lines, rpc),
+            explanation=(
+                f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
+                "While they prove to be totals, the main line is the mean between two messages."
+            ),
+            caption=(
+                "between two messages, computed from the server's totals"
+                if _has_totals(rpc, keys)
+                else "as the gateway sends it"
+            ),
             highest="average",
             topic=Topic.LATENCY,
             placeholder=_latency_placeholder,
@@ -492,23 +506,30 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
 
 @lru_cache(MAX_METRICS)
 def _metric(kind: SeriesKind, name: str, sent_help: str, is_distribution: bool) -> GraphDefinition:
-    help_text, series = one_line(sent_help), SeriesKey(kind, name, "value")
+    help_text = one_line(sent_help)
+    series = SeriesKey(kind, name, "value")
     # The kind is part of the key, so that it is the same in every cluster.
-    key, lines = f"{METRIC}{kind}:{name}", partial(_by_observer, kind, name)
-    quantity, explanation, caption = GAUGES, help_text, help_text
+    key = f"{METRIC}{kind}:{name}"
+    lines = partial(_by_observer, kind, name)
+    quantity = GAUGES
+    explanation = help_text
+    caption = help_text
     valid_s = FRESH_S
     if kind == "mean":
-        quantity, valid_s = _BY_SUFFIX.get(name.partition("{")[0].rpartition("_")[2], COUNTS), MEAN_VALID_S
+        quantity = _BY_SUFFIX.get(name.partition("{")[0].rpartition("_")[2], COUNTS)
+        valid_s = MEAN_VALID_S
         caption = "Mean of the latest observations"
         explanation = f"{help_text}\n{caption}.".strip()
     elif is_distribution:
         # Under its own name, the rate of a histogram of durations would read like a duration.
-        name, quantity = f"Count of {name}", RATES
+        name = f"Count of {name}"
+        quantity = RATES
         caption = "Observations per second. Their values are unknown"
         explanation = f"{help_text}\n{caption}.".strip()
     elif kind == "counter":
         how = "Shown as its increase per second."
-        quantity, explanation = RATES, f"{help_text}\n{how}".strip()
+        quantity = RATES
+        explanation = f"{help_text}\n{how}".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
     return GraphDefinition(
         key,

@@ -175,7 +175,8 @@ class GraphRow:
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self.lines: list[ShownLine] = []
         self.off: list[Gap] = []
-        self.senders, self.sender = senders_of(()), ""
+        self.senders = senders_of(())
+        self.sender = ""
         self._points: dict[str, Point] = {}
         self._summaries: list[LegendRow] | None = None
 
@@ -192,7 +193,8 @@ class GraphRow:
         self.placeholder = "" if self.lines or self.off else self._placeholder()
         has_sender = any(line.has_sender for line in lines)
         self.senders = senders_of(period.series for period in data.periods if has_sender)
-        self.axis, self._summaries = self._fit_axis(), None
+        self.axis = self._fit_axis()
+        self._summaries = None
         self.read(data.pointed_ns)
 
     @property
@@ -235,8 +237,10 @@ class GraphRow:
 
         The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
         """
-        scale, sign = self.data.scale, -1 if self.definition.is_low_bad else 1
-        at_s, reach_s = at_ns / NS, _POINTER_PX * scale.span_ns / NS / scale.width_px
+        scale = self.data.scale
+        sign = -1 if self.definition.is_low_bad else 1
+        at_s = at_ns / NS
+        reach_s = _POINTER_PX * scale.span_ns / NS / scale.width_px
         parts = (
             part_of(line.visible, max(scale.since_ns / NS, at_s - reach_s), at_s + reach_s) for line in self.read_lines
         )
@@ -303,7 +307,8 @@ class GraphRow:
             bands: (start, end) of the periods that already have a `Band`, in the same unit. Gaps within
                 these periods are skipped too.
         """
-        scale, end_s = self.data.scale, self.data.end_s
+        scale = self.data.scale
+        end_s = self.data.end_s
         if not self.lines or math.isinf(self.definition.valid_s):
             return
         lines = [line.points for line in self.all_lines]  # an isolated line also pauses while its member leads
@@ -318,16 +323,19 @@ class GraphRow:
 
     def _shown(self, line: GraphLine) -> ShownLine | None:
         """Return the line, or None if nothing of it is in the time range."""
-        data, samples = self.data, samples_of(self.data.periods, line.key)
+        data = self.data
+        samples = samples_of(self.data.periods, line.key)
         samples = growth(samples) if line.key.kind == "counter" else samples
-        start_s, end_s = data.scale.since_ns / NS, data.scale.until_ns / NS
+        start_s = data.scale.since_ns / NS
+        end_s = data.scale.until_ns / NS
         if line.key.is_state:
             visible = valid_part(samples, start_s, end_s + SAME_TIME_S)
             points = polyline(with_holds(visible, data.end_s), start_s, end_s, data.scale.width_px)
         else:
             visible = part_of(samples, start_s, math.nextafter(end_s, math.inf))
             points = polyline(samples, start_s, end_s, data.scale.width_px)
-        last, current = last_sample(samples, end_s), value_at(samples, data.end_s)
+        last = last_sample(samples, end_s)
+        current = value_at(samples, data.end_s)
         if last is None or not (len(visible.values) or points.joins.any() or value_at(samples, start_s)):
             return None
         points = stepped(points) if self.definition.is_stepped else points
@@ -341,7 +349,8 @@ class GraphRow:
         return "No data in this period" if data.focus_s else data.placeholder(self.definition, data.state, data.now_ns)
 
     def _latest(self) -> GraphReading:
-        data, text = self.data, self.definition.value_text
+        data = self.data
+        text = self.definition.value_text
         if self.is_off:
             return GraphReading("Off", is_old=True)
         if self.definition.key == COMMIT_RATE and data.stopped and not data.focus_s:
@@ -394,7 +403,8 @@ class GraphRow:
         if self.data.focus_s is None:
             return None
         since_s, until_s = self.data.focus_s
-        sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
+        sign = -1 if self.definition.is_low_bad else 1
+        text = self.definition.value_text
         found: list[tuple[float, float, str, float | None]] = []
         unseen_s = 0.0
         for line in self.read_lines:
@@ -423,7 +433,12 @@ class GraphRow:
         detail = "" if usual is None else f"usually {self.definition.usual_text(usual)}"
         if usual is not None and sign * value < sign * usual:
             # A peak beside a higher usual value reads like a mistake. A rate can hide a short stop.
-            detail = "no rise" if sign > 0 else "average rate" if self.definition.quantity is RATES else "no drop"
+            if sign > 0:
+                detail = "no rise"
+            elif self.definition.quantity is RATES:
+                detail = "average rate"
+            else:
+                detail = "no drop"
         return GraphReading(
             text(value),
             detail,

@@ -68,7 +68,9 @@ def graph_overview(
     """
     at_s = data.end_s if at_ns is None else at_ns / NS
     edges_s = np.linspace(data.scale.since_ns / NS, data.scale.until_ns / NS, COLUMNS + 1)
-    sparkline, current, old = np.full(COLUMNS, np.nan), list[_LineValue](), list[Point]()
+    sparkline = np.full(COLUMNS, np.nan)
+    current = list[_LineValue]()
+    old = list[Point]()
     for line in definition.lines(keys, data.state):
         if line.key.is_bound or line.is_total:
             continue
@@ -77,7 +79,15 @@ def graph_overview(
         sparkline = np.fmax(sparkline, _highest(drawn, edges_s))
         if (point := value_at(samples, at_s)) and (at_ns is not None or not _is_unknown_now(definition, line, data)):
             rate = value_at(drawn, at_s) if line.key.kind == "counter" else None
-            current.append(_LineValue(rate is not None, rate[1] if rate else 0, point[1], line.name, point[0]))
+            current.append(
+                _LineValue(
+                    has_rate=rate is not None,
+                    rate=rate[1] if rate else 0,
+                    value=point[1],
+                    name=line.name,
+                    sent_s=point[0],
+                )
+            )
         elif last := last_sample(samples, at_s):
             old.append(last)
     if at_ns is None and definition.topic is not None and off_since_ns(data.state, definition.topic) is not None:
@@ -107,7 +117,13 @@ def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int 
     if state is None or definition.metric is None:
         return []
     return [
-        _LineValue(False, 0, sent.metric.value, node_name_of(observer.name, state), sent.at_ns / NS)
+        _LineValue(
+            has_rate=False,
+            rate=0,
+            value=sent.metric.value,
+            name=node_name_of(observer.name, state),
+            sent_s=sent.at_ns / NS,
+        )
         for observer in state.observers.values()
         if (sent := present_metric(state, observer, definition.metric.name))
         and metric_kind(sent.metric) == definition.metric.kind
@@ -123,8 +139,10 @@ def _text(definition: GraphDefinition, value: float) -> str:
 
 
 def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, unsent_s: float) -> str:
-    shown, kind = max(lines), definition.metric and definition.metric.kind
-    name, values = short_names(state.members).of(shown.name), [line.value for line in lines]
+    shown = max(lines)
+    kind = definition.metric and definition.metric.kind
+    name = short_names(state.members).of(shown.name)
+    values = [line.value for line in lines]
     whose = f"on {name}" if min(values) != max(values) else ""
     if kind is None:
         return whose_text(name, values, definition, state) if len(lines) > 1 else ""
@@ -139,7 +157,8 @@ def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: Clust
 
 def _highest(samples: Sampled, edges_s: Array) -> Array:
     """Return the highest value between each two edges. Without a sample there, the one that holds counts."""
-    found, begins = values_at(samples, edges_s[:-1]), np.searchsorted(samples.times_s, edges_s)
+    found = values_at(samples, edges_s[:-1])
+    begins = np.searchsorted(samples.times_s, edges_s)
     has_samples = np.diff(begins) > 0
     if has_samples.any():
         found[has_samples] = np.maximum.reduceat(samples.values[: begins[-1]], begins[:-1][has_samples])

@@ -66,7 +66,8 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
         since_ns: The start of the period, such as the result of `start_of`.
         now_ns: The end of the period.
     """
-    state, log = source.state, source.log
+    state = source.state
+    log = source.log
     logged = (log[number].body for number in log.select(_INCIDENTS, log.first))
     incidents = _latest_versions((*logged, *state.open_incidents))
     return Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
@@ -110,7 +111,8 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
     """
     for run in reader.runs():
         with reader.snapshot():
-            oldest, newest = reader.chunk_from(run.first_seq), reader.last_chunk_of(run)
+            oldest = reader.chunk_from(run.first_seq)
+            newest = reader.last_chunk_of(run)
             if oldest is None or newest is None or oldest.first_ns >= until_ns or newest.last_ns < since_ns:
                 continue
             span_ns = max(since_ns, oldest.first_ns), min(until_ns, newest.last_ns + 1)
@@ -126,7 +128,8 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
 
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
     """Return the samples after the last checkpoint. A series that the last ones lack begins after a gap."""
-    continued, begun = SeriesStore(), SeriesStore()
+    continued = SeriesStore()
+    begun = SeriesStore()
     for key, series in position.projection.series.items():
         (continued if key in position.stored else begun).put(key, series)
     return (
@@ -153,7 +156,17 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
         found = latest_incidents(reader, span_ns=(first_ns, end_ns))
         events = deque((event.body for _number, event in found), _MAX_INCIDENTS)
         with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
-        periods.insert(0, Period(first_ns, end_ns, with_roles, series, _latest_versions(events), is_reduced))
+        periods.insert(
+            0,
+            Period(
+                since_ns=first_ns,
+                until_ns=end_ns,
+                state=with_roles,
+                series=series,
+                incidents=_latest_versions(events),
+                is_reduced=is_reduced,
+            ),
+        )
     return periods
 
 
@@ -229,7 +242,8 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observati
     """
     found: list[tuple[bool, bool, Observation]] = []
     for observer in state.observers.values():
-        report, topic = observer.report, TOPICS.get(key.kind)
+        report = observer.report
+        topic = TOPICS.get(key.kind)
         part = {Topic.LATENCY: report.latency, Topic.STATUS: report.status, Topic.CUSTOM_METRICS: report.metrics}
         message = report.measured if topic is None else (known := part[topic]) and known.observation
         if message and key.observer in ("", observer.name) and message.received_ns <= at_ns + SAME_TIME_NS:

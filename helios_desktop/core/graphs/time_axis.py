@@ -89,7 +89,8 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
     step_s = next((step for step in _STEPS_S if step >= room_s), math.ceil(room_s / _STEPS_S[-1]) * _STEPS_S[-1])
 
     def multiples(origin_s: float) -> list[float]:
-        first, last = math.ceil((start_s - origin_s) / step_s), math.floor((end_s - origin_s) / step_s)
+        first = math.ceil((start_s - origin_s) / step_s)
+        last = math.floor((end_s - origin_s) / step_s)
         return [origin_s + step_s * number for number in range(first, last + 1)]
 
     if zone is TimeStyle.RELATIVE:
@@ -98,7 +99,8 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
         return {at_s: "+" * (amount > 0) + with_unit(count_text(amount), unit) for at_s, amount in amounts.items()}
     # Which times are round depends on the offset, and that changes with daylight saving time.
     offsets = {offset_s(int(at_s) * NS, zone) for at_s in (start_s, *multiples(0), end_s)}
-    ticks, last_s = dict[float, str](), -math.inf
+    ticks = dict[float, str]()
+    last_s = -math.inf
     for at_s, offset in sorted((at, ahead) for ahead in offsets for at in multiples(-ahead)):
         at_ns = round(at_s * 1000) * 1_000_000
         if offset_s(at_ns, zone) == offset and at_s - last_s > 0.6 * step_s:
@@ -210,7 +212,8 @@ def axis_range(
             that is far from zero.
         is_log: The scale, whatever `usual` is; None to let the values decide. Negative values always get a linear one.
     """
-    lowest, highest = float(values.min()), float(values.max())
+    lowest = float(values.min())
+    highest = float(values.max())
     if lowest < 0:
         size = axis_range(np.abs(values), 0, is_whole=is_whole, is_level=False).top
         return AxisRange(-size, size)

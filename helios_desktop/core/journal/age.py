@@ -55,7 +55,8 @@ def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
     Returns:
         `now_ns`, then a lower bound per span of the last recorded hour: its end plus the time recorded after it.
     """
-    estimates, recorded_ns = [now_ns], 0
+    estimates = [now_ns]
+    recorded_ns = 0
     for span in reversed(spans):
         estimates.append(span.end_ns + recorded_ns)
         recorded_ns += span.length_ns
@@ -76,8 +77,11 @@ def count_expired(spans: Sequence[RunPart], now_ns: EpochNs, age_s: float) -> in
         age_s: The maximum age.
     """
     estimates = estimate_now(spans, now_ns)
-    limit_ns, future_ns = min(estimates) - age_s * NS, max(estimates)
-    count, in_future_ns, later_ns = 0, 0, sum(span.length_ns for span in spans)
+    limit_ns = min(estimates) - age_s * NS
+    future_ns = max(estimates)
+    count = 0
+    in_future_ns = 0
+    later_ns = sum(span.length_ns for span in spans)
     for number, span in enumerate(spans, 1):
         later_ns -= span.length_ns
         # The correction may have been the error, so the later of both dates counts.

@@ -120,7 +120,8 @@ class JournalAppender:
 
         Observations beyond `max_waiting_bytes` are dropped, and counted in `lost`. Check `wants_checkpoint` afterwards.
         """
-        lost, put_bytes = self._queue.lost, self._queue.put_bytes
+        lost = self._queue.lost
+        put_bytes = self._queue.put_bytes
         self._queue.put(recorded)
         self._bytes_since_checkpoint += self._queue.put_bytes - put_bytes
         self._since_checkpoint += len(recorded)

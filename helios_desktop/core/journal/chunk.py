@@ -172,7 +172,8 @@ class ChunkBuilder:
         Returns:
             The six fields of `ChunkHeader`, the counts of periodic messages as JSON, and all lines so far, compressed.
         """
-        data, self._new_lines = _encode.encode_lines(self._new_lines), []
+        data = _encode.encode_lines(self._new_lines)
+        self._new_lines = []
         self._original_bytes += len(data)
         self._stream += self._compressor.compress(data)
         # A copy ends the stream, so that the compressor itself can continue it.
@@ -202,7 +203,8 @@ def _decode_line(line: bytes) -> ChunkLine:
 
 def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
     """Decode a chunk's compressed `observations` column, and check it against `header`. Raises `DamagedError`."""
-    data, count = inflate(packed), header.last_seq - header.first_seq + 1
+    data = inflate(packed)
+    count = header.last_seq - header.first_seq + 1
     if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
         raise DamagedError("it contains an impossible size")
     try:

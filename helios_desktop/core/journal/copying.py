@@ -77,10 +77,12 @@ def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
 def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> TimeSlice | None:
     with reader.snapshot():
         of_run = "first_seq BETWEEN ? AND ?", run.first_seq, end
-        oldest, newest = reader.first_chunk(*of_run), reader.last_chunk(*of_run)
+        oldest = reader.first_chunk(*of_run)
+        newest = reader.last_chunk(*of_run)
         if oldest is None or newest is None:
             return None
-        begin, end = oldest.first_seq, newest.last_seq
+        begin = oldest.first_seq
+        end = newest.last_seq
         since_ns, until_ns = within.range_ns
         first = reader.first_from(begin, end, since_ns)
         last = reader.first_from(begin, end, until_ns) - 1
@@ -92,13 +94,15 @@ def _time_slice(
     reader: JournalReader, run: RunRow, first: int, last: int, *, is_begun: bool, is_ended: bool
 ) -> TimeSlice | None:
     """Return the slice with the observations that there are in [first, last], None if there are none."""
-    oldest, newest = reader.last_chunk("first_seq <= ?", first), reader.last_chunk("first_seq <= ?", last)
+    oldest = reader.last_chunk("first_seq <= ?", first)
+    newest = reader.last_chunk("first_seq <= ?", last)
     if oldest is None or newest is None or first > min(last, oldest.last_seq):
         return None
     last = min(last, newest.last_seq)
     _seq, first_event, first_line = list(numbered(reader.lines(oldest), oldest))[first - oldest.first_seq]
     _seq, last_event, last_line = list(numbered(reader.lines(newest), newest))[last - newest.first_seq]
-    end_event, times_ns = last_event + last_line.events, (first_line.received_ns, last_line.received_ns)
+    end_event = last_event + last_line.events
+    times_ns = (first_line.received_ns, last_line.received_ns)
     return TimeSlice(run, first, last, first_event, end_event, *times_ns, is_begun, is_ended)
 
 
@@ -109,7 +113,9 @@ def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSli
         The parts, oldest first. Each part except the first begins at a checkpoint, so missing observations
         without a checkpoint at their end cause no split.
     """
-    run, first, last = time_slice.run, time_slice.first_seq, time_slice.last_seq
+    run = time_slice.run
+    first = time_slice.first_seq
+    last = time_slice.last_seq
     with reader.snapshot():
         states = _checkpoint_numbers(reader, run, last)
         begins = [
@@ -224,7 +230,8 @@ def insert_part(
             seq_shift=last_seq - time_slice.last_seq,
             event_shift=next_event - time_slice.end_event,
         )
-        first_seq, first_event = time_slice.first_seq + part.seq_shift, part.first_event + part.event_shift
+        first_seq = time_slice.first_seq + part.seq_shift
+        first_event = part.first_event + part.event_shift
         used_seq, used_event = execute(
             "SELECT last_seq, end_event FROM chunk WHERE first_seq < ? ORDER BY first_seq DESC LIMIT 1", (next_seq,)
         ).fetchone() or (0, 0)
@@ -268,7 +275,8 @@ def _copy_rows(
 
 
 def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, chunk: ChunkHeader) -> None:
-    first, last = part.time_slice.first_seq, part.time_slice.last_seq
+    first = part.time_slice.first_seq
+    last = part.time_slice.last_seq
     if first <= chunk.first_seq and chunk.last_seq <= last:
         select = (
             "SELECT first_seq, last_seq, first_ns, last_ns, first_event, end_event, periodic, observations "

@@ -234,13 +234,17 @@ def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
     In a hostile file, many rows can refer to the same pages. No value is read for this, only its length.
     """
     chunks = select_integers(connection, _CHUNK_SIZES, 7)
-    used_seq, used_event, size = -1, 0, sum(size for (size,) in select_integers(connection, _CHECKPOINT_SIZES, 1))
+    used_seq = -1
+    used_event = 0
+    size = sum(size for (size,) in select_integers(connection, _CHECKPOINT_SIZES, 1))
     for first_seq, last_seq, _first_ns, _last_ns, first_event, end_event, chunk_size in chunks:
         if not (used_seq < first_seq <= last_seq < first_seq + MAX_LINES and used_event <= first_event <= end_event):
             raise DamagedError("its rows are out of order")  # reading them would never end
         if chunk_size < MIN_LINE_BYTES * (last_seq - first_seq + 1):
             raise DamagedError("it contains an impossible size")
-        used_seq, used_event, size = last_seq, end_event, size + chunk_size
+        used_seq = last_seq
+        used_event = end_event
+        size = size + chunk_size
     if size > size_of(path.resolve()):
         raise DamagedError("it contains an impossible size")
 

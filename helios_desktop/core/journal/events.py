@@ -135,7 +135,8 @@ def plain_event(observation: Observation, node: str) -> Event:
     """
     message = read_frame(observation.text)
     event_type = "malformed" if isinstance(message.body, Malformed) else message.type
-    at_ns, observer = observation.received_ns, observation.observer
+    at_ns = observation.received_ns
+    observer = observation.observer
     return Event(event_type, at_ns, message.timestamp, observer, node, message.body, observation)
 
 
@@ -150,7 +151,18 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
         if line.periodic is not None:
             offset, event_type, node = line.periodic
             number = first_event + offset
-            yield StoredEvent(number, line.received_ns, seq, event_type, node, line.observer, 0, "", line.text, line)
+            yield StoredEvent(
+                id=number,
+                at_ns=line.received_ns,
+                seq=seq,
+                type=event_type,
+                node=node,
+                observer=line.observer,
+                is_derived=0,
+                summary="",
+                raw=line.text,
+                details=line,
+            )
 
 
 def event_columns(number: int, seq: int, event: Event) -> EventRow:
@@ -161,7 +173,8 @@ def event_columns(number: int, seq: int, event: Event) -> EventRow:
         seq: The number of the observation that reported the event.
         event: A notable event, which is any event except a periodic message.
     """
-    raw, details = event.observation.text, _Details(replace(line_of(event.observation), text=""))
+    raw = event.observation.text
+    details = _Details(replace(line_of(event.observation), text=""))
     if not _is_plain(event):
         raw = raw[:MAX_COPIED_CHARACTERS]
         evidence = tuple(

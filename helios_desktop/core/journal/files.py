@@ -296,8 +296,10 @@ def _check_header(path: Path) -> None:
         raise RecordingError(f"{path} is empty. Choose a recording, a file named *.helios.")
     if not header.startswith(_MAGIC):
         raise RecordingError(f"{path} is not a Helios Desktop recording. Choose a recording, a file named *.helios.")
-    log, size = Path(f"{path.resolve()}{WAL_SUFFIX}"), path.stat().st_size
-    is_logged, is_one_page = header[18:19] == b"\x02", size == int.from_bytes(header[16:18])
+    log = Path(f"{path.resolve()}{WAL_SUFFIX}")
+    size = path.stat().st_size
+    is_logged = header[18:19] == b"\x02"
+    is_one_page = size == int.from_bytes(header[16:18])
     if is_logged and is_one_page and header[68:72] == bytes(4) and not log.exists():
         # If an appender is killed early, everything is still in the log, even the application id.
         raise RecordingError(f"{path} is empty without {log.name}, which was beside it. Copy that to the same folder.")
@@ -308,7 +310,8 @@ def _check_header(path: Path) -> None:
 def _min_size(header: bytes) -> int:
     """Return the least valid size in bytes (SQLite, "Database File Format"), 0 for a journal, which can have a log."""
     page_size = int.from_bytes(header[16:18])
-    is_logged, is_count_valid = header[18] != 1, header[24:28] == header[92:96]
+    is_logged = header[18] != 1
+    is_count_valid = header[24:28] == header[92:96]
     # 64 KiB is stored as 1, since two bytes cannot hold it.
     size = (page_size if page_size > 1 else 65_536) * int.from_bytes(header[28:32])
     return 0 if is_logged or not is_count_valid else size

@@ -96,22 +96,24 @@ def read_manifest(reader: JournalReader) -> Manifest:
 
 def compute_manifest(reader: JournalReader) -> Manifest:
     """Read a journal's or recording's current summary, such as its cluster, time range, counts and gaps."""
-    meta, runs, extent = reader.meta(), reader.runs(), reader.extent()
+    meta = reader.meta()
+    runs = reader.runs()
+    extent = reader.extent()
     return Manifest(
-        VERSION,
-        meta.get("cluster", ""),
-        meta.get("environment", ""),
-        tuple(meta.get("sources", "").split()),
-        tuple(sorted(reader.observers())),
-        extent.first_ns,
-        extent.last_ns,
-        extent.observations,
-        extent.events,
-        missing_spans(reader, runs),
-        len(reader.notes()),
-        runs[-1].program if runs else "",
-        runs[0].started_ns if runs else 0,
-        tuple(meta.get("remarks", "").splitlines()),
+        format=VERSION,
+        cluster=meta.get("cluster", ""),
+        environment=meta.get("environment", ""),
+        sources=tuple(meta.get("sources", "").split()),
+        observers=tuple(sorted(reader.observers())),
+        first_ns=extent.first_ns,
+        last_ns=extent.last_ns,
+        observations=extent.observations,
+        events=extent.events,
+        gaps=missing_spans(reader, runs),
+        notes=len(reader.notes()),
+        program=runs[-1].program if runs else "",
+        created_ns=runs[0].started_ns if runs else 0,
+        remarks=tuple(meta.get("remarks", "").splitlines()),
     )
 
 

@@ -54,7 +54,8 @@ def set_aside(path: Path, label: str) -> Path:
     Raises:
         OSError: Renaming failed. The file keeps its name.
     """
-    stamp, number = time.strftime("%Y%m%dT%H%M%S"), 0
+    stamp = time.strftime("%Y%m%dT%H%M%S")
+    number = 0
     while True:
         ending = f"-{number}" if number else ""
         aside = path.with_name(f"{path.stem}-{label}-{stamp}{ending}{path.suffix}")

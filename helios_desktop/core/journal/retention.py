@@ -162,7 +162,8 @@ class Retention:
         if chosen is None:
             return _shrink(connection, 0 if self._is_lacking else SPARE_PAGES)
         segments, reason = chosen
-        now_ns, logged_ns = self._now_ns(), self._logged_ns.get(reason)
+        now_ns = self._now_ns()
+        logged_ns = self._logged_ns.get(reason)
         if logged_ns is None or not 0 <= now_ns - logged_ns < LOG_INTERVAL_NS:
             self._logged_ns[reason] = now_ns
             _log.info("deleting the oldest data of %s: %s", self._path, reason)
@@ -172,7 +173,8 @@ class Retention:
 
     def _choose(self, connection: sqlite3.Connection) -> tuple[list[Segment], str] | None:
         """Return the first segments that exceed a limit, and the reason for the log. None if there are none."""
-        segments, limits = read_segments(connection), self._limits()
+        segments = read_segments(connection)
+        limits = self._limits()
         is_short = self._is_short_of_disk(connection, segments)
         count = math.ceil(len(segments) * _SHARE_PER_STEP)
         oldest = [segment for segment in segments if not segment.has_note][:count]
@@ -310,7 +312,8 @@ def _has_rows(connection: sqlite3.Connection, begin: _Boundary, end: _Boundary) 
 
 def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[RunPart]:
     """Return one span per segment, and one for what was recorded after the last segment."""
-    corrections, later_ns = {}, 0
+    corrections = {}
+    later_ns = 0
     for run, change_ns in connection.execute("SELECT id, clock_change_ns FROM run ORDER BY id DESC").fetchall():
         corrections[run] = later_ns
         # A run without a change of the clock is the first of its process. The process before had its own clock.

@@ -166,7 +166,8 @@ class WriteQueue:
         They count towards the size limit until `mark_written` is called.
         """
         self._has_items.clear()
-        batches, items = self._batches, list[Item]()
+        batches = self._batches
+        items = list[Item]()
         while batches and len(items) < min_items:
             batch = batches.popleft()
             items += batch.items
@@ -373,7 +374,8 @@ class WriterThread:
         writer = Writer(connection)
         if not self._is_opened:
             self.first_event = max(self.first_event, writer.last_event + 1)
-        started_ns, first_event = self._run.started_ns, self.first_event
+        started_ns = self._run.started_ns
+        first_event = self.first_event
         if self._started_ns is not None:
             if writer.resume_run(self._started_ns, self._last_seq):
                 self._writer = writer
@@ -391,12 +393,15 @@ class WriterThread:
             lost = "the earlier file was deleted or moved"
             writer.write([RecordingGap(self._started_ns, started_ns, lost, self._last_seq)])
             self.needs_checkpoint = True
-        self._writer, self._started_ns, self._last_seq = writer, started_ns, writer.last_seq
+        self._writer = writer
+        self._started_ns = started_ns
+        self._last_seq = writer.last_seq
 
     def _write_waiting(self) -> bool:
         """Write one batch. Return False if that failed; the next call tries the same batch again."""
         if not self._unwritten:
-            self._unwritten, self._attempts = self._queue.pop(BATCH_ITEMS), 0
+            self._unwritten = self._queue.pop(BATCH_ITEMS)
+            self._attempts = 0
         try:
             self._write()
             written, self._unwritten = self._unwritten, ()

@@ -128,6 +128,7 @@ def change_sentence(event: Event) -> tuple[str, str]:
     """
     subject = subject_of(event)
     what, more = _words(event, subject)
-    what, more = one_line(what), one_line(f"{more} {BY_THEN}" if event.follows_gap else more)
+    what = one_line(what)
+    more = one_line(f"{more} {BY_THEN}" if event.follows_gap else more)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""
     return (what, more) if more else (as_sentence(what, subject, peer), "")

@@ -245,7 +245,8 @@ class NodeRestarted(Struct, frozen=True, gc=False):
 
     def summary(self, _event_type: str) -> str:
         """Return a line like `node1 restarted: up 3 s, before at least 2 h`."""
-        uptime, before = age_text(self.new_uptime_ns), age_text(self.old_uptime_ns)
+        uptime = age_text(self.new_uptime_ns)
+        before = age_text(self.old_uptime_ns)
         return f"{self.node_id} restarted: up {uptime}, before at least {before}"
 
     def record(self) -> dict[str, object]:

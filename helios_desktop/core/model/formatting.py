@@ -405,9 +405,15 @@ class TimeFormatter:
         self.zone = zone
         self._since_ns = since_ns
         self._until_ns = until_ns
-        first, last = self.moment(since_ns), self.moment(until_ns)
+        first = self.moment(since_ns)
+        last = self.moment(until_ns)
         self._has_offsets = first.utcoffset() != last.utcoffset()
-        self._date = "" if first.date() == last.date() else "%Y-%m-%d " if first.year != last.year else "%m-%d "
+        if first.date() == last.date():
+            self._date = ""
+        elif first.year != last.year:
+            self._date = "%Y-%m-%d "
+        else:
+            self._date = "%m-%d "
 
     @property
     def zone_name(self) -> str:
@@ -446,7 +452,8 @@ class TimeFormatter:
 
         If the clocks change within the range, both times have their UTC offset.
         """
-        first, last = self.moment(self._since_ns), self.moment(self._until_ns)
+        first = self.moment(self._since_ns)
+        last = self.moment(self._until_ns)
         clock = "%H:%M" if self._until_ns - self._since_ns >= 300 * NS else "%H:%M:%S"
         end = (
             f"{last:{clock}}"

@@ -135,7 +135,11 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def verb(self) -> str:
         """What happened to writes: `stopped`, `probably stopped` or `refused`."""
-        return "refused" if self.is_refused else "probably stopped" if self.is_probable else "stopped"
+        if self.is_refused:
+            return "refused"
+        if self.is_probable:
+            return "probably stopped"
+        return "stopped"
 
     @property
     def shortest_ns(self) -> int:
@@ -734,7 +738,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         `probable`, `detail` and `value` from `main`; `outage_s` and `outage_proved` from `outage`; and the lists
         `faults` and `outages`, with the `record` of each.
         """
-        main, outage, votes, ending = self.main, self.outage, self.votes, self.ending
+        main = self.main
+        outage = self.outage
+        votes = self.votes
+        ending = self.ending
         return {
             "id": f"{self.subject}-{self.opened_ns // NS}",
             "cause": main.cause,

@@ -45,7 +45,8 @@ def upgraded_incident(stored: object) -> object:
     if not isinstance(stored, dict) or "phrases" not in stored:
         return stored
     old = msgspec.convert(stored, _OldIncident)
-    since_ns, over_ns = old.since_ns, old.until_ns or old.back_ns
+    since_ns = old.since_ns
+    over_ns = old.until_ns or old.back_ns
     last_ns = over_ns or since_ns
     word = "for" if old.times == 1 else "on and off for"
     word += " at least" if stored.get("is_logged") and not stored.get("is_begin_seen") else ""

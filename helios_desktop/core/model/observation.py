@@ -307,7 +307,13 @@ def tick(at_ns: EpochNs, clock_change: ClockChange | None = None) -> Observation
         at_ns: The current time, after any correction of the clock.
         clock_change: How the clock was corrected since the last tick; None if it was not.
     """
-    return Observation(MONITOR, 0, at_ns, Kind.TICK, "" if clock_change is None else _encode(clock_change).decode())
+    return Observation(
+        observer=MONITOR,
+        epoch=0,
+        received_ns=at_ns,
+        kind=Kind.TICK,
+        text="" if clock_change is None else _encode(clock_change).decode(),
+    )
 
 
 def clock_change(observation: Observation) -> ClockChange | None:

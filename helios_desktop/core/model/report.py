@@ -604,7 +604,8 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
 
 def with_measurement(report: MemberReport, measurement: Measurement, observation: Observation) -> MemberReport:
     """Return a copy of `report` with the `measurement` that `observation` reported, and with an updated trend."""
-    trend, at_ns = report.trend, measurement.at_ns
+    trend = report.trend
+    at_ns = measurement.at_ns
     if not trend or at_ns - trend[-1].at_ns >= _FINE_TREND_PERIOD_NS:
         kept: list[Usage] = []
         for usage in trend:

@@ -38,7 +38,8 @@ class Allowance:
                 current window is at least a minute old.
         """
         if now_ns - self._since_ns >= MINUTE_NS:
-            self._since_ns, self._spent = now_ns, 0
+            self._since_ns = now_ns
+            self._spent = 0
         self._spent += amount
         return not self.is_exceeded
 

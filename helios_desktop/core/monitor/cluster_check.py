@@ -136,7 +136,8 @@ class ClusterCheck:
 
     async def _watch_members(self) -> None:
         """Run a monitor until all members have reported, since one server knows little about the others."""
-        monitor, is_complete = Monitor(self.config, now_ns=self._now_ns), asyncio.Event()
+        monitor = Monitor(self.config, now_ns=self._now_ns)
+        is_complete = asyncio.Event()
 
         def on_observation(_observation: object, _events: object) -> None:
             if _is_complete(monitor.state):

@@ -76,7 +76,8 @@ async def prepare_steps(
             # A session would use the token first, and the password would not be tested.
             endpoint = replace(endpoint, credentials=replace(endpoint.credentials, token=""))
         session = WatchedSession(endpoint, now_ns, at_end)
-        gateway, member = GatewayChecks(session, status_s, watch_s), MemberChecks(session, status_s)
+        gateway = GatewayChecks(session, status_s, watch_s)
+        member = MemberChecks(session, status_s)
         steps: dict[CheckStep, RunStep] = {
             CheckStep.ADDRESS: lambda: try_address(endpoint.address),
             CheckStep.TLS: lambda: try_tls(endpoint, now_ns()),
@@ -133,7 +134,8 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
     Returns:
         A failed verdict on a network or TLS error, or after `CONNECT_TIMEOUT_S`; a warning if verification is off.
     """
-    address, tls = endpoint.address, endpoint.tls
+    address = endpoint.address
+    tls = endpoint.tls
     if not address.is_encrypted:
         return skipped("Skipped: http:// is not encrypted.")
     try:
@@ -148,7 +150,8 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
         return _failed(Failure(cause, detail), address)
     except CONNECT_ERRORS as error:
         return _failed(await diagnose(error, address, tls), address)
-    version, certificate = transport.get_extra_info("ssl_object").version(), certificate_of(transport)
+    version = transport.get_extra_info("ssl_object").version()
+    certificate = certificate_of(transport)
     transport.abort()
     if tls.skips_verify:
         return note(f"{version}. {NOT_VERIFIED}", NOT_VERIFIED_ADVICE)
@@ -165,7 +168,8 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> Verdict
     Returns:
         A failed verdict on a rejection or a network error, or after `CONNECT_TIMEOUT_S`.
     """
-    address, tls = endpoint.address, endpoint.tls
+    address = endpoint.address
+    tls = endpoint.tls
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             failure = await find_rejection(address, tls)
@@ -245,12 +249,13 @@ class WatchedSession:
             self.failure = Failure(
                 observer.connection.cause, observer.connection.detail, diagnosis=observer.connection.diagnosis
             )
-        for event in events if observation.kind is Kind.FRAME else ():
-            match event.body:
-                case Status():
-                    self.has_pushed_status = True
-                case ServerError(error=text) | Malformed(reason=text):
-                    self.last_error = detail_of(text)
+        if observation.kind is Kind.FRAME:
+            for event in events:
+                match event.body:
+                    case Status():
+                        self.has_pushed_status = True
+                    case ServerError(error=text) | Malformed(reason=text):
+                        self.last_error = detail_of(text)
         self._changed.set()
 
 
@@ -274,7 +279,8 @@ class GatewayChecks:
         The verdict is a failure if the login fails, or takes longer than `CONNECTED_WITHIN_S`. Only `try_socket` shows
         whether the gateway accepts the token. A supplied token that has expired is a warning.
         """
-        session, credentials = self._session, self._session.endpoint.credentials
+        session = self._session
+        credentials = self._session.endpoint.credentials
         started = await session.start()
         if isinstance(started, GatewaySession):
             started.poll(frozenset({Status}))  # if none is pushed, the response shows why
@@ -285,7 +291,8 @@ class GatewayChecks:
         if credentials.has_login:
             path = session.observer.connection.login_path
             return ok(f"Signed in at {path}." if path else "The server has no login: connecting without one.")
-        expires_ns, now_ns = session.observer.connection.token_expires_at_ns, session.now_ns()
+        expires_ns = session.observer.connection.token_expires_at_ns
+        now_ns = session.now_ns()
         if expires_ns is None:
             return ok("Using the given token; when it expires is unknown.")
         if expires_ns <= now_ns:
@@ -390,7 +397,8 @@ class MemberChecks:
             A failed verdict on a connection error or a timeout. Otherwise a verdict that describes the status, which is
             a warning if there are health problems.
         """
-        session, address = self._session, self._session.endpoint.address
+        session = self._session
+        address = self._session.endpoint.address
         await session.start()
         if not await session.wait_for(
             lambda: session.observer.report.status or session.observer.report.timed_out or session.failure,

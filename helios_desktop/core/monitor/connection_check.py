@@ -56,7 +56,7 @@ async def check(
         for step in check_plan(address):
             if failed_step is not None:
                 reason = f"Skipped: “{step_name(failed_step)}” failed."
-                yield CheckResult(gateway, step, Outcome.SKIPPED, 0.0, reason)
+                yield CheckResult(gateway=gateway, step=step, outcome=Outcome.SKIPPED, took_s=0.0, text=reason)
                 continue
             started_ns = now_ns()
             found = await steps[step]()

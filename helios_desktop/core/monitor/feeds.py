@@ -124,7 +124,8 @@ class DirectFeed:
 
         Call it before each tick. A correction of `CLOCK_JUMP_NS` or more shifts all times, and begins a new run.
         """
-        clock, owner = self._owner.clock, self._owner
+        clock = self._owner.clock
+        owner = self._owner
         now_ns = clock.now_ns()
         by_ns = clock.wall_ns() - now_ns  # sleep is no correction: the steady clock counts it too
         if abs(by_ns) < _CLOCK_NOISE_NS:
@@ -190,7 +191,8 @@ class RelayedFeed:
                 # This gateway is down. From a member's own address, it would mean that the member has stopped.
                 change = replace(change, cause=Cause.UNREACHABLE)
             names = owner.state.observers or (observation.observer,)
-            epoch, at_ns = observation.epoch, observation.received_ns
+            epoch = observation.epoch
+            at_ns = observation.received_ns
             owner.apply(*(connection_observation(name, epoch, at_ns, change) for name in names))
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:

@@ -154,7 +154,8 @@ class FirstConnection:
                     condition.text for observer in state.observers.values() for condition in observer.report.conditions
                 }
                 if self.outage is None or not reasons <= self._outage_reasons:
-                    self.outage, self._outage_reasons = failure, reasons
+                    self.outage = failure
+                    self._outage_reasons = reasons
             else:
                 self.failure = failure
 
@@ -164,12 +165,15 @@ class FirstConnection:
         return _combined(errors, self._state.server) if errors else _no_connection()
 
     def _check_gateway(self, observer: ObserverState) -> None:
-        name, proved = observer.name, " ".join(condition.text for condition in observer.report.conditions)
+        name = observer.name
+        proved = " ".join(condition.text for condition in observer.report.conditions)
         if observer.connection.phase in FAILED:
             explanation = failure_message(observer)
-            kind, summary = failure_kind(observer.connection.cause), str(explanation)
+            kind = failure_kind(observer.connection.cause)
+            summary = str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
-                kind, summary = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
+                kind = FailureKind.NO_STATUS
+                summary = f"Connected, but no valid status received. {explanation}"
             self._failures[name] = ConnectionFailure(kind, proved or summary, self._is_outage(observer))
         elif observer.is_down:
             summary = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))

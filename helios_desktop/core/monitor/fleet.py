@@ -204,7 +204,8 @@ class Fleet:
             if monitor.topics != opened.config.topics:  # they were changed under the monitor that it replaces
                 monitor.subscribe(opened.config.topics)
             monitor.listen_to_topics(keep_topics)
-            opened.monitor, opened.message = monitor, ""
+            opened.monitor = monitor
+            opened.message = ""
             opened.is_ready.set()
             self._notify()
 

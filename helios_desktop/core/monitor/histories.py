@@ -172,12 +172,13 @@ def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
         elif abs(now_ns - history.last_ns) < age_s * NS:
             return
     limit_ns = min(estimate_now(_without_overlaps(spans), now_ns)) - age_s * NS
-    for history in histories if spans else ():
-        if history.key.places and 0 < history.first_ns < limit_ns:
-            try:
-                delete_before(history.path, limit_ns)
-            except FAILURES as error:
-                _log.warning("old data was not deleted from %s: %s", history.path, reason_of(error))
+    if spans:
+        for history in histories:
+            if history.key.places and 0 < history.first_ns < limit_ns:
+                try:
+                    delete_before(history.path, limit_ns)
+                except FAILURES as error:
+                    _log.warning("old data was not deleted from %s: %s", history.path, reason_of(error))
 
 
 def _without_overlaps(spans: Iterable[RunPart]) -> list[RunPart]:

@@ -221,14 +221,23 @@ class MemberSessions:
 
         async def run() -> None:
             while self.by_name.get(name) is session:  # otherwise its member was removed
-                allowance, end = self._allowances[name], self._session_ends[name]
+                allowance = self._allowances[name]
+                end = self._session_ends[name]
                 await run_until_first_end(session.run(), _raise_result(end))
                 if end.cancelled() or not end.done():
                     return
                 _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
                 detail = f"{size_text(allowance.per_minute)} per minute"
                 retry_at_ns = self._steady_ns() + round(allowance.pause_s * NS)
-                replace_session(ConnectionChange(Phase.BACKOFF, Cause.TOO_MUCH_DATA, detail, 1, retry_at_ns))
+                replace_session(
+                    ConnectionChange(
+                        phase=Phase.BACKOFF,
+                        cause=Cause.TOO_MUCH_DATA,
+                        detail=detail,
+                        attempt=1,
+                        retry_at_ns=retry_at_ns,
+                    )
+                )
                 await asyncio.sleep(allowance.pause_s)
 
         def on_failure(error: Exception, pause_s: float) -> None:
@@ -398,7 +407,13 @@ def internal_error(error: Exception, now_ns: EpochNs, pause_s: float) -> Connect
         now_ns: The current time, by the sessions' steady clock (`make_clock`).
         pause_s: The time until the next attempt.
     """
-    return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))
+    return ConnectionChange(
+        phase=Phase.BACKOFF,
+        cause=Cause.INTERNAL_ERROR,
+        detail=error_name(error),
+        attempt=1,
+        retry_at_ns=now_ns + round(pause_s * NS),
+    )
 
 
 async def _raise_result(result: Awaitable[Exception | None]) -> None:

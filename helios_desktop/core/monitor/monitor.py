@@ -400,7 +400,8 @@ class Monitor:
         """
         if not observations:
             return
-        projection, before = self._projection, self.state
+        projection = self._projection
+        before = self.state
         applied = self._fold(observations)
         self._sessions.spend(applied)
         try:
@@ -450,7 +451,8 @@ class Monitor:
         """
         if not self._unfetched_ns:
             return
-        recording, is_busy = self.recording, self._fetching is not None and not self._fetching.done()
+        recording = self.recording
+        is_busy = self._fetching is not None and not self._fetching.done()
         is_written = recording is not None and recording.started_ns == self._unfetched_ns
         if is_written and not is_busy and self._group is not None:
             self._unfetched_ns = 0

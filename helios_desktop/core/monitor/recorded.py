@@ -131,7 +131,8 @@ def _history_of(config: ClusterConfig, default: Path) -> History:
 
 def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
-    key, remarks = key_of(config), {"remarks": "\n".join(config.remarks)}
+    key = key_of(config)
+    remarks = {"remarks": "\n".join(config.remarks)}
     if history.key.owner and not key.owner:
         return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS} | remarks
     # Without places, no window takes over the journal of a recorder, or applies its own retention to it.

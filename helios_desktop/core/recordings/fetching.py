@@ -96,7 +96,8 @@ async def download_part(download: Download, start_ns: EpochNs, end_ns: EpochNs, 
         OSError: The file cannot be written.
     """
     loop = asyncio.get_running_loop()
-    deadline_s, failures = loop.time() + _MAX_WAIT_S, 0
+    deadline_s = loop.time() + _MAX_WAIT_S
+    failures = 0
     while True:
         try:
             return await download(start_ns, end_ns, path)

@@ -134,7 +134,11 @@ class Opener:
 def version_remark(reader: JournalReader) -> str:
     """Return a notice for the user if any part was recorded with another `FOLD_VERSION`; otherwise ""."""
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
-    return "" if not others else _LATER if max(others) > FOLD_VERSION else _EARLIER
+    if not others:
+        return ""
+    if max(others) > FOLD_VERSION:
+        return _LATER
+    return _EARLIER
 
 
 def _is_intact(reader: JournalReader) -> bool:

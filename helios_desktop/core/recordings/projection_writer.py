@@ -19,7 +19,13 @@ def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
         known: `versions(projection.series)` from the previous checkpoint; `{}` to include all samples.
     """
     samples = new_samples(projection.series, known)
-    return Checkpoint(projection.state.now_ns, projection.log.end, FOLD_VERSION, store(projection.state), samples)
+    return Checkpoint(
+        at_ns=projection.state.now_ns,
+        next_event=projection.log.end,
+        fold=FOLD_VERSION,
+        state=store(projection.state),
+        samples=samples,
+    )
 
 
 class ProjectionWriter:
@@ -67,4 +73,5 @@ class ProjectionWriter:
         checkpoint = checkpoint_of(projection, {})
         run = NewRun(ended_ns, checkpoint.at_ns, checkpoint.next_event, history_since_ns, about)
         self.appender.begin_run(run, checkpoint)
-        self._recorded, self.checkpoint_ns = versions(projection.series), checkpoint.at_ns
+        self._recorded = versions(projection.series)
+        self.checkpoint_ns = checkpoint.at_ns

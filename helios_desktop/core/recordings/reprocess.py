@@ -67,15 +67,19 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPro
         time_slice: A slice of that recording.
         on_progress: Is called with 0 regularly, so that it can raise to cancel.
     """
-    run, before = time_slice.run, time_slice.first_seq - 1
-    projection, at = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
+    run = time_slice.run
+    before = time_slice.first_seq - 1
+    projection = blank_projection(run.started_ns, run.first_event)
+    at = run.first_seq - 1
     earlier = b""
     if (restored := restore_checkpoint(reader, run, before)) is not None:
         state, checkpoint = restored
         start = SliceStart(state, checkpoint.next_event, checkpoint.samples)
         if checkpoint.seq == before:
             return start
-        projection, at, earlier = start.projection(), checkpoint.seq, start.samples
+        projection = start.projection()
+        at = checkpoint.seq
+        earlier = start.samples
     known = _continue_series(projection, earlier, reader.checkpoint_from(time_slice.first_seq))
     _advance(projection, replay_steps(reader, run, at, before), on_progress)
     return SliceStart(projection.state, projection.log.end, new_samples(projection.series, known))
@@ -95,13 +99,22 @@ def start_checkpoints(
         The checkpoint just before the slice. If that had to be computed, the slice's first own checkpoint follows, if
         any, with only the samples since the start of the slice.
     """
-    run, before = time_slice.run, time_slice.first_seq - 1
+    run = time_slice.run
+    before = time_slice.first_seq - 1
     checkpoint = reader.checkpoint(before)
     if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
         return (checkpoint,)
     start = slice_start(reader, time_slice, on_progress)
     state = start.state
-    first = CheckpointRow(before, state.now_ns, run.id, start.next_event, FOLD_VERSION, store(state), start.samples)
+    first = CheckpointRow(
+        seq=before,
+        at_ns=state.now_ns,
+        run=run.id,
+        next_event=start.next_event,
+        fold=FOLD_VERSION,
+        state=store(state),
+        samples=start.samples,
+    )
     following = reader.checkpoint_from(time_slice.first_seq)
     if following is None or following.run != run.id or following.seq > time_slice.last_seq:
         return (first,)

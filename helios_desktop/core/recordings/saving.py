@@ -224,8 +224,10 @@ def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPr
 
 def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> CopyPart:
     """Return the same part with the numbers that it gets after `earlier`, which is from `reader`."""
-    time_slice, last = part.time_slice, earlier.time_slice
-    used_seq, used_event = last.last_seq + earlier.seq_shift, last.end_event + earlier.event_shift
+    time_slice = part.time_slice
+    last = earlier.time_slice
+    used_seq = last.last_seq + earlier.seq_shift
+    used_event = last.end_event + earlier.event_shift
     if _is_same_run(last, time_slice) and part.states and _is_adjacent(last, part):
         states = _without_known_samples(part.states, *_last_samples(reader, earlier))
         return replace(
@@ -265,7 +267,8 @@ def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
 
 def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence[CheckpointRow], bytes]:
     """Distribute the first samples of the run that continues a part: each one belongs to the checkpoint after it."""
-    states, rest = part.states, split_samples(later, *_last_samples(reader, part))[1]
+    states = part.states
+    rest = split_samples(later, *_last_samples(reader, part))[1]
     if states:
         earlier, _later = split_samples(later, states[0].at_ns, states[0].samples)
         states = (replace(states[0], samples=longest_samples(earlier, states[0].samples)), *states[1:])

@@ -65,7 +65,12 @@ def parse_address(text: str) -> Address:
     if port and owner and not path and not name.startswith("ws"):
         return Address("https" if name == "https" else "http", host, port, source=owner, is_plain=name == "http")
     is_local = Address("http", host, 80).is_loopback
-    scheme = _SCHEMES[name] if name else "http" if is_local else "https"
+    if name:
+        scheme = _SCHEMES[name]
+    elif is_local:
+        scheme = "http"
+    else:
+        scheme = "https"
     return Address(scheme, host, port or _DEFAULT_PORTS[scheme], path)
 
 

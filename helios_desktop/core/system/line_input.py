@@ -37,7 +37,9 @@ else:
         Returns:
             The line without its end; "" at the end of the input, or if the terminal was closed.
         """
-        loop, is_readable, line = asyncio.get_running_loop(), asyncio.Event(), b""
+        loop = asyncio.get_running_loop()
+        is_readable = asyncio.Event()
+        line = b""
         try:
             with _line_input(descriptor, echoes=not is_secret):
                 out.write(text)
@@ -64,7 +66,8 @@ else:
         What was typed before is discarded, since it is no answer. So is the rest at the end, or the shell would get a
         part of a password.
         """
-        before, modes = termios.tcgetattr(descriptor), termios.tcgetattr(descriptor)
+        before = termios.tcgetattr(descriptor)
+        modes = termios.tcgetattr(descriptor)
         modes[_INPUT_MODES] |= termios.ICRNL
         modes[_LOCAL_MODES] |= termios.ICANON | termios.ECHO
         if not echoes:

@@ -34,7 +34,8 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
         call: The blocking work.
         should_stop: Returns True if the call should stop for another reason. It is called in the thread.
     """
-    loop, cancelled = asyncio.get_running_loop(), threading.Event()
+    loop = asyncio.get_running_loop()
+    cancelled = threading.Event()
 
     def run() -> T:
         is_cancelled.set(_giving_way(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))

@@ -161,7 +161,10 @@ class Context:
             ends: The last state of each finished run, oldest first.
             missing: The periods that were not recorded.
         """
-        self._missing, self._settled_for, self._ends_ns, self._blind = missing, None, [], {}
+        self._missing = missing
+        self._settled_for = None
+        self._ends_ns = []
+        self._blind = {}
         for state in ends:
             if not self._ends_ns:
                 self._begin = SOURCES[state.source].wording.begin or self._begin
@@ -189,7 +192,12 @@ class Context:
             live: The current state of a live cluster; None for a file.
             now_ns: The current time, which ends the durations of the rows that still last.
         """
-        incidents = [] if live is None else final_rows(live) if live.is_disconnected else open_rows(live, now_ns)
+        if live is None:
+            incidents = []
+        elif live.is_disconnected:
+            incidents = final_rows(live)
+        else:
+            incidents = open_rows(live, now_ns)
         lasting = [row for known in incidents for row in rows_of_incident(known)]
         shape = (
             self.first_ns,
@@ -198,7 +206,8 @@ class Context:
             [(row.key, row.at_ns, row.is_lasting) for row in lasting],
         )
         if shape != self._settled_for:
-            self._settled, self._settled_for = list(self._settle(live, lasting)), shape
+            self._settled = list(self._settle(live, lasting))
+            self._settled_for = shape
         return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled] + lasting
 
     def _settle(self, live: ClusterState | None, lasting: Sequence[Row]) -> Iterator[Row]:
@@ -246,7 +255,8 @@ class Context:
         crashes = _Periods((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
 
         def is_redundant(row: Row, body: Fact) -> bool:
-            node, period = _name(row), _period(row)
+            node = _name(row)
+            period = _period(row)
             match body:
                 case LeaderChange(term=term):
                     is_reported = any(elected.cover(f"{node} {known or 0}", period) for known in (term, None))
@@ -330,7 +340,8 @@ def _next(times_ns: Sequence[int], at_ns: int) -> int:
 
 def _leaves_nobody(row: Row) -> bool:
     """Return whether the row says that no member ran, so that there could be no data."""
-    fault, votes = row.fault, row.incident and row.incident.votes
+    fault = row.fault
+    votes = row.incident and row.incident.votes
     return bool(fault and fault.cause == "stopped" and not fault.is_probable and votes and not votes.left)
 
 

@@ -171,7 +171,8 @@ def describe_incident(
     """
     incident = _latest_version(incident, state)
     is_open = any(incident is known for known in state.open_incidents)
-    since_ns, over_ns = incident.since_ns, incident.over_ns
+    since_ns = incident.since_ns
+    over_ns = incident.over_ns
     is_lasting = is_open and over_ns is None
     until_ns = max(since_ns, state.now_ns) if is_lasting else incident.lasted_until_ns(last_ns or since_ns)
     margin_ns = max(until_ns - since_ns, (MIN_RANGE_NS - (until_ns - since_ns)) // 2)
@@ -225,7 +226,8 @@ def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
 
 
 def _words(part: Part, noun: str) -> dict[str, str]:
-    nodes, main = nodes_of(part), max(part, key=lambda fault: fault.weight)
+    nodes = nodes_of(part)
+    main = max(part, key=lambda fault: fault.weight)
     who = {0: "the cluster", 1: "the leader" if main.was_leader else f"the {noun}"}.get(len(nodes), f"the {noun}s")
     return sentence_words(nodes, main.detail, is_probable=main.is_probable) | {"who": who}
 
@@ -248,7 +250,8 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
 
 
 def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
-    since_ns, day = incident.since_ns, day_text(incident.since_ns, zone)
+    since_ns = incident.since_ns
+    day = day_text(incident.since_ns, zone)
     if over_ns is not None:
         over_ns = max([over_ns, *(outage.ended_ns or 0 for outage in incident.outages if outage.is_harmful)])
     if over_ns is None or over_ns // NS == since_ns // NS:
@@ -272,11 +275,13 @@ def _status(incident: Incident, *, is_open: bool) -> str:
 
 def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
     part = incident.alike(incident.main)
-    words, nodes = _words(part, noun), nodes_of(part)
+    words = _words(part, noun)
+    nodes = nodes_of(part)
     if nodes and nodes != incident.nodes:
         words["who"] = words["nodes"]
     why = as_sentence(with_noun(rule.variant(incident.clues, nodes).why or rule.why, noun).format_map(words), *nodes)
-    votes, outage = incident.votes, incident.outage
+    votes = incident.votes
+    outage = incident.outage
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
     is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
     is_loss = is_loss and incident.cause != "silent"  # such a member may have voted all along
@@ -291,7 +296,8 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
 
 def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
     """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
-    outage, votes = incident.outage, state.health.votes
+    outage = incident.outage
+    votes = state.health.votes
     if outage is None or incident.is_logged or outage.may_be_over:
         return None
     if outage.ended_ns is not None:
@@ -308,7 +314,8 @@ def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
 
 
 def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
-    outage, parts = incident.outage, []
+    outage = incident.outage
+    parts = []
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
         slow_ns = next((clue.at_ns for clue in incident.clues if clue.cause == "slow_writes"), 0)
         slow = "slow or failing" if incident.has_failed_writes else "slow"

@@ -44,11 +44,11 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
         end_ns = max(end_ns, math.inf if row.is_lasting else row.until_ns)
     return [
         FaultBar(
-            rows[0].at_ns,
-            None if any(row.is_lasting for row in rows) else max(row.until_ns for row in rows),
-            _label(rows),
-            any(row.severity is Severity.CRITICAL or row.is_loss for row in rows),
-            rows,
+            since_ns=rows[0].at_ns,
+            until_ns=None if any(row.is_lasting for row in rows) else max(row.until_ns for row in rows),
+            label=_label(rows),
+            is_critical=any(row.severity is Severity.CRITICAL or row.is_loss for row in rows),
+            rows=rows,
         )
         for rows in groups
     ]

@@ -61,14 +61,16 @@ def parse_filter(text: str) -> EventFilter:
         elif token["key"] is None:
             words.append(token["word"] if token["quoted"] is None else _unquoted(f'"{token["quoted"]}"'))
         elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
-            key, is_hidden = token["key"], bool(token["not"])
+            key = token["key"]
+            is_hidden = bool(token["not"])
             if key in ("since", "until"):
                 times[key] = _parse_time(key, values[0])
                 continue
             found = frozenset(values)
             if key == "topic":
                 topics = (Topic(_parse_name("topic", value, list(Topic))) for value in values)
-                key, found = "type", frozenset().union(*map(types_of, topics))
+                key = "type"
+                found = frozenset().union(*map(types_of, topics))
             names[key, is_hidden] = names.get((key, is_hidden), frozenset()) | found
     severities = _severities(names)
     event_filter = EventFilter(

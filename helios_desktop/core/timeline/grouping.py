@@ -106,7 +106,8 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
         latest[subject].append(row)
         if row.kind in LANDMARKS:
             latest.pop(RowKind.SNAPSHOTS, None)
-        previous, winner = row, row if row.is_election else winner
+        previous = row
+        winner = row if row.is_election else winner
     return groups
 
 
@@ -149,7 +150,8 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     if len(rows) == 1:
         return _with_end(first, zone)
     nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
-    until, main = f"until {time_text(rows[-1].at_ns, zone)}", next((row for row in rows if row.is_election), first)
+    until = f"until {time_text(rows[-1].at_ns, zone)}"
+    main = next((row for row in rows if row.is_election), first)
     row = replace(main, key=f"group {first.key}", nodes=nodes, repeats=b"")
     if row.kind is RowKind.SNAPSHOTS:
         rest = f"of {members_text(nodes)}, {until}" if nodes else until

@@ -74,7 +74,8 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
         periods: The result of `Timeline.periods`.
         latest: The newest state. As far back as it remembers, it knows when each leader was last seen.
     """
-    recorded, rows = assess(state, at_ns), [row for row in periods if row.covers(at_ns)]
+    recorded = assess(state, at_ns)
+    rows = [row for row in periods if row.covers(at_ns)]
     troubles = sorted(filter(is_trouble, rows), key=_importance, reverse=True)
     faults = [row.fault for row in troubles if row.fault]
     members = {node: _member(recorded.members.get(node) or MemberHealth(node), troubles) for node in state.nodes}
@@ -94,13 +95,15 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
     sentences.append(_consequence(health, health.tolerance if is_same else None))
     if not troubles:
         health = _without_trouble(health, state, is_unseen=is_unseen)
-        is_high, lingering = any(row.type == _RISE for row in rows), _lingering(periods, at_ns)
+        is_high = any(row.type == _RISE for row in rows)
+        lingering = _lingering(periods, at_ns)
         if health.level is Health.HEALTHY and (is_high or lingering):
             headline = "Latency was high" if is_high else "The cluster had just recovered"
             health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
         earlier = (f"{text} until a few seconds earlier." for text in _named(lingering))
         return Hindsight(replace(health, detail=" ".join([*earlier, *sentences])))
-    main, (headline, *others) = troubles[0], list(_named(faults)) or [health.writes_text.removesuffix(".")]
+    main = troubles[0]
+    (headline, *others) = list(_named(faults)) or [health.writes_text.removesuffix(".")]
     level = _LEVELS.get(max(row.severity for row in troubles), Health.DEGRADED)
     detail = " ".join([*(f"{other}." for other in others), *sentences])
     duration = main.duration and f"for {main.duration}{' so far' if main.is_lasting else ''}"
@@ -131,7 +134,8 @@ def _lost(members: Iterable[MemberHealth]) -> set[str]:
 
 def _named(faults: Sequence[Fault]) -> Iterator[str]:
     for part in parts_by_cause(faults):
-        nodes, first = nodes_of(part), part[0]
+        nodes = nodes_of(part)
+        first = part[0]
         unknown = f"{', '.join(nodes) or 'the cluster'}: {first.cause_text}"
         # How it ended, and its figures, are in its row.
         text = phrase([replace(fault, ending=None) for fault in part]) if first.cause in RULES else unknown
@@ -139,7 +143,8 @@ def _named(faults: Sequence[Fault]) -> Iterator[str]:
 
 
 def _finding(fault: Fault) -> Finding:
-    (text,), label = _named([fault]), rule_of([fault]).label if fault.cause in RULES else fault.cause_text
+    (text,) = _named([fault])
+    label = rule_of([fault]).label if fault.cause in RULES else fault.cause_text
     return Finding(
         nodes=nodes_of([fault]),
         text=f"{text}.",

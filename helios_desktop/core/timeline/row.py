@@ -194,7 +194,12 @@ class Row(Struct, frozen=True, kw_only=True):
             return False
         if matcher.is_empty:
             return True
-        details = summary(event) if event is not None else "" if self.fault is None else self.fault.cause
+        if event is not None:
+            details = summary(event)
+        elif self.fault is None:
+            details = ""
+        else:
+            details = self.fault.cause
         columns = SEPARATOR.join((self.text, details, self.type, *self.nodes, self.observer))
         return matcher.matches(columns, "" if event is None else event.observation.text)
 

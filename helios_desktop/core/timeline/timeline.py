@@ -75,7 +75,9 @@ class LiveFeed:
         if not is_new:
             numbers[:0] = sorted(number for number in log.replaced_since(self._revision) if number < first)
         events = [(number, event) for number in numbers if (event := log.get(number)) is not None]
-        self._log, self._end, self._revision = log, log.end, log.revision
+        self._log = log
+        self._end = log.end
+        self._revision = log.revision
         return LiveUpdate(events, log.start, max(first, log.complete_from), log.end, is_new, state, now_ns)
 
 
@@ -116,7 +118,9 @@ class Timeline:
         """
         if live is not None:
             self._take(live)
-        live, reader, notes = self._live, self._reader, []
+        live = self._live
+        reader = self._reader
+        notes = []
         if reader is not None:
             with reader.snapshot():
                 self._read(reader)
@@ -150,7 +154,8 @@ class Timeline:
         end = reader.end_event()
         if self._live is None and self._periodic is not None:
             self._periodic.end = self._stored_until = end
-        first, until = self._read_until, min(end, self._stored_until)
+        first = self._read_until
+        until = min(end, self._stored_until)
         is_thinned = reader.count_chunks(self._chunk_count[0]) < self._chunk_count[1]
         # The time since the previous run is only known to be missing once the live run has been written.
         has_live_run = self._live is not None and end > self._live.start
@@ -226,7 +231,8 @@ class Timeline:
             zone: Defines midnight, where each group ends.
             is_backwards: Look before the oldest row, and not after the newest.
         """
-        edge, numbers = page[-1 if is_backwards else 0], [row.event for row in page if row.event is not None]
+        edge = page[-1 if is_backwards else 0]
+        numbers = [row.event for row in page if row.event is not None]
         found = [self._rows(query, edge.position, is_backwards=is_backwards, like=numbers)]
         if any(row.kind is RowKind.SNAPSHOTS for row in page):
             kinds = query.listed_kinds & {RowKind.SNAPSHOTS, *LANDMARKS}
@@ -317,7 +323,8 @@ class Timeline:
         if timeless == EventFilter():
             return rows
         if timeless != self._filter:
-            self._filter, self._matches = timeless, {}
+            self._filter = timeless
+            self._matches = {}
         matcher = TextMatcher(timeless)
         for row in rows:
             if self._matches.get(row.key, (None,))[0] != row.text:

@@ -42,7 +42,8 @@ class EtcdAdviser(Adviser):
 
     def blind_spot(self, evidence: Evidence) -> str:
         """Name the members without metrics, and those without any connection."""
-        text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns
+        text = evidence.capabilities.without_metrics
+        now_ns = evidence.now_ns
         due_ns = evidence.paced(_METRICS_DUE_NS)
         settled = {
             node: observer.report.measured

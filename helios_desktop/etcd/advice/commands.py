@@ -30,9 +30,11 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
 
     One with the member's address runs on the machine of a peer, and etcdctl where the monitor reaches its server.
     """
-    template, node = QUERIES.get(template, template), nodes[0] if nodes else ""
+    template = QUERIES.get(template, template)
+    node = nodes[0] if nodes else ""
     server = _best_server(state, nodes)
-    programs, tool = _PROGRAMS[server.source](server.capabilities, period), server.capabilities.tool
+    programs = _PROGRAMS[server.source](server.capabilities, period)
+    tool = server.capabilities.tool
     tool_login = _ssh_arguments(tool)
     if tool is not None and tool.host and not tool_login:
         programs.pop("etcdctl", None)  # on this machine, its endpoint would be another server

@@ -36,12 +36,12 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
     """
     username, has_password, password = environment.get("ETCDCTL_USER", "").partition(":")
     access = LocalAccess(
-        etcd_endpoints(environment.get("ETCDCTL_ENDPOINTS", f"{_LOOPBACK}:{DEFAULT_PORT}")),
-        environment.get("ETCDCTL_CACERT", ""),
-        environment.get("ETCDCTL_CERT", ""),
-        environment.get("ETCDCTL_KEY", ""),
-        username,
-        password if has_password else environment.get("ETCDCTL_PASSWORD", ""),
+        addresses=etcd_endpoints(environment.get("ETCDCTL_ENDPOINTS", f"{_LOOPBACK}:{DEFAULT_PORT}")),
+        ca_file=environment.get("ETCDCTL_CACERT", ""),
+        cert_file=environment.get("ETCDCTL_CERT", ""),
+        key_file=environment.get("ETCDCTL_KEY", ""),
+        username=username,
+        password=password if has_password else environment.get("ETCDCTL_PASSWORD", ""),
         skips_verify=environment.get("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "").lower() in {"1", "t", "true"},
     )
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:

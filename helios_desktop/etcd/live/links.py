@@ -48,11 +48,12 @@ def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tup
     # With more peers it takes longer until a missing link outweighs one additional beat of each of the others.
     needed = min(max(peers, 2), 4)
     received = 0
-    for interval in reversed(intervals) if size and peers else ():
-        received += interval.received
-        beats = (intervals[-1].until_ns - interval.since_ns - _JITTER_NS) // _BEAT_NS
-        if beats >= needed:
-            return min(peers, received // (size * beats)), interval.since_ns
+    if size and peers:
+        for interval in reversed(intervals):
+            received += interval.received
+            beats = (intervals[-1].until_ns - interval.since_ns - _JITTER_NS) // _BEAT_NS
+            if beats >= needed:
+                return min(peers, received // (size * beats)), interval.since_ns
     return None, None
 
 

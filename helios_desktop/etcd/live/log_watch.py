@@ -45,9 +45,12 @@ class LogWatch:
 
     def on_status(self) -> None:
         """Note that the member runs."""
-        self._status_ns, self._has_closed, self._text = self._now_ns(), False, "{}"
+        self._status_ns = self._now_ns()
+        self._has_closed = False
+        self._text = "{}"
         if self._status_ns - self._failed_ns > _STEADY_NS:
-            self._pause_ns, self._due_ns = FIRST_PAUSE_NS, None
+            self._pause_ns = FIRST_PAUSE_NS
+            self._due_ns = None
 
     def on_closed(self) -> None:
         """Note that the member has closed its connection."""

@@ -121,7 +121,8 @@ def parse_output(chunks: Iterable[bytes], request: LogRequest) -> NodeLog:
     """Return the lines in the output of `SCRIPT`. Only one chunk of it is in memory at a time."""
     parts = _parts(chunks)
     first = next(parts)
-    now, own_ns = _TIME.match(first[2]), time.time_ns()
+    now = _TIME.match(first[2])
+    own_ns = time.time_ns()
     if now is None:
         return NodeLog()
     now_ns = int(now[0]) * NS
@@ -140,7 +141,9 @@ def parse_output(chunks: Iterable[bytes], request: LogRequest) -> NodeLog:
 
 def _parts(chunks: Iterable[bytes]) -> Iterator[tuple[int, str, bytes]]:
     """Yield the number and the name of a log with each part of it. What is before the first heading has number 0."""
-    number, name, rest = 0, "", b""
+    number = 0
+    name = ""
+    rest = b""
     for chunk in chunks:
         # The beginning of a heading waits for its end.
         text = rest + chunk
@@ -150,14 +153,16 @@ def _parts(chunks: Iterable[bytes]) -> Iterator[tuple[int, str, bytes]]:
         if before:
             yield number, name, before
         for heading, content in zip(others[::2], others[1::2], strict=True):
-            number, name = number + 1, safe_text(heading.decode(errors="replace"))
+            number = number + 1
+            name = safe_text(heading.decode(errors="replace"))
             yield number, name, content
     yield number, name, rest
 
 
 async def read_here(request: LogRequest) -> NodeLog:
     """Read the log on this machine, as far as this user is allowed to. Raises `CallError`."""
-    process, variables = Process(), {"LC_ALL": "C", "PATH": "/usr/bin:/bin"}
+    process = Process()
+    variables = {"LC_ALL": "C", "PATH": "/usr/bin:/bin"}
     ours, its = socket.socketpair()
     with ours:
         with its:

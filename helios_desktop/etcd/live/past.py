@@ -65,7 +65,8 @@ class _Machine:
         client = EtcdClient(self.endpoint, self.route)
         try:
             with suppress(CallError):
-                self.member_id, self.is_running = sender_of(await client.read(Call.STATUS)), True
+                self.member_id = sender_of(await client.read(Call.STATUS))
+                self.is_running = True
                 self.listed = parse(MemberList, await client.read(Call.MEMBER_LIST)) or self.listed
         finally:
             await client.close()
@@ -165,7 +166,8 @@ def _offset_s(log: NodeLog) -> int:
 
 def _files(machine: _Machine, name: str, until_ns: int) -> Iterator[LogFile]:
     """Yield a machine's files with the name of their member, and by the monitor's clock."""
-    by_s, until_s = _offset_s(machine.log), until_ns // NS
+    by_s = _offset_s(machine.log)
+    until_s = until_ns // NS
     written = [file for file in machine.log.files if file.seconds]
     latest = max(written, key=lambda file: file.seconds[-1], default=None)
 

@@ -127,7 +127,8 @@ def read(
 
 
 def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> Reading[EtcdMemory]:
-    memory, report = replace(memory, link_bytes=()), replace(report, timed_out=None) if report.timed_out else report
+    memory = replace(memory, link_bytes=())
+    report = replace(report, timed_out=None) if report.timed_out else report
     change = parse(ConnectionChange, observation.text)
     if change is None or not change.source:
         return Reading(memory, report)
@@ -203,13 +204,15 @@ def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader
 def _read_status(
     memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
 ) -> _Read:
-    timed, at_ns = parse(TimedStatus, observation.text), observation.received_ns
+    timed = parse(TimedStatus, observation.text)
+    at_ns = observation.received_ns
     if timed is None:
         return None
     response = timed.response
     if response is None:
         return memory, replace(report, timed_out=observation)
-    own_id, report = response.header.member_id, replace(report, conditions=()) if report.conditions else report
+    own_id = response.header.member_id
+    report = replace(report, conditions=()) if report.conditions else report
     if not own_id.strip("0"):
         return None
     if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):
@@ -219,7 +222,8 @@ def _read_status(
     if _is_before_start(memory.listed, own_id):
         return memory, report
     memory, report = _identified(memory, report, response.header)
-    names, term = memory.listed.names(), int(response.raft_term)
+    names = memory.listed.names()
+    term = int(response.raft_term)
     if (response.leader, term) != (memory.leader_id, report.present_term):
         memory = replace(memory, leader_id=response.leader, leader_ns=at_ns)
         report = replace(report, contacts=None, statuses=() if term < (report.present_term or 0) else report.statuses)
@@ -250,14 +254,16 @@ def _delay_ms(took_ms: float, connect_ms: float) -> float:
 
 
 def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
-    scrape, at_ns = parse(Scrape, observation.text), observation.received_ns
+    scrape = parse(Scrape, observation.text)
+    at_ns = observation.received_ns
     if scrape is None:
         return None
     report = _with_uptime(report, scrape, observation)
     version = "" if report.status is None else report.status.value.version
     since_ns = links = links_since_ns = None
     if scrape.interval_ms is None:
-        memory, report = replace(memory, contacts={}, link_bytes=()), replace(report, contacts=None)
+        memory = replace(memory, contacts={}, link_bytes=())
+        report = replace(report, contacts=None)
     else:
         since_ns = _before(at_ns, scrape.interval_ms)
         memory = _with_contacts(memory, scrape, since_ns, at_ns)
@@ -267,7 +273,8 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             period_ns = memory.slowdown * METRICS_PERIOD_NS
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval, period_ns))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
-    syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
+    syncs = scrape.count(metrics.SYNCS)
+    snapshots = scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
     if round_trips:
@@ -307,7 +314,8 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
 
 def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation) -> MemberReport:
     """Return the report with the start of the process, and without what an earlier process has reported."""
-    at_ns, known = observation.received_ns, report.started_ns
+    at_ns = observation.received_ns
+    known = report.started_ns
     started_ns = None if scrape.uptime_s is None else _before(at_ns, 1000 * scrape.uptime_s)
     if scrape.has_restarted:
         restart = Restart(

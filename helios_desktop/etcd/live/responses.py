@@ -115,7 +115,8 @@ class MemberList(Struct, frozen=True, gc=False):
         """
         known = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
         kept = {member.id: node for member in self.members if (node := known.get((member.id, member.name)))}
-        names, taken = self.names(), set(kept.values())
+        names = self.names()
+        taken = set(kept.values())
         return replace(
             self,
             members=tuple(

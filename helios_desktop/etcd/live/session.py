@@ -225,7 +225,16 @@ class EtcdSession:
             self._slowdown = self._pace.promised
             change = ConnectionChange(self._phase, slowdown=self._slowdown, tool=self._tool)
             text = msgspec.json.encode(change).decode()
-            self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.SENT, text, PACE))
+            self._on_observation(
+                Observation(
+                    observer=self._name,
+                    epoch=self._epoch,
+                    received_ns=self._now_ns(),
+                    kind=Kind.SENT,
+                    text=text,
+                    source=PACE,
+                )
+            )
         period_ns *= self._pace.slowdown
         return (period_ns - (self._now_ns() - self._options.phase_ns - offset_ns) % period_ns) / NS
 
@@ -373,9 +382,11 @@ class EtcdSession:
                 self._next_metrics_ns = self._now_ns() + self._search_pause_ns
                 self._search_pause_ns = min(2 * self._search_pause_ns, MAX_SEARCH_PAUSE_NS)
             return
-        self._responded_ns, self._search_pause_ns = self._now_ns(), FIRST_SEARCH_PAUSE_NS
+        self._responded_ns = self._now_ns()
+        self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
         if self._phase is Phase.LIVE and is_same_member:
-            took_ms, interval_ms = round(1000 * response.took_s, 1), self._ms_since(self._metrics_ns)
+            took_ms = round(1000 * response.took_s, 1)
+            interval_ms = self._ms_since(self._metrics_ns)
             scrape = scrape_of(
                 self._metrics, response.metrics, took_ms=took_ms, interval_ms=interval_ms, now_s=response.time_s
             )
@@ -384,7 +395,8 @@ class EtcdSession:
 
     async def _read_first_members(self, link: _Link, status: StatusResponse | None) -> str:
         """Return the member list at the beginning of a connection, and find out whether the address is a front."""
-        self._members_text, self._next_metrics_ns = None, 0
+        self._members_text = None
+        self._next_metrics_ns = 0
         self._certificate.make_due()
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
         members = await self._read_members(link, status)
@@ -410,7 +422,8 @@ class EtcdSession:
             if (self._phase is Phase.LIVE or status is None) and error.failure.cause in _PASSING:
                 return ""  # the next status shows whether the member is lost
             raise
-        self._listed_at, self._unlisted_polls = status, 0
+        self._listed_at = status
+        self._unlisted_polls = 0
         if status is not None and not sender_of(text):
             # What has been seen changes without an entry in the log. Only the first session knows it.
             self._listed_at = None
@@ -437,7 +450,8 @@ class EtcdSession:
                     {names.get(member_id) or hexadecimal(member_id): address for member_id, address in found.items()}
                 )
             if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
-                self._endpoint, self._is_behind_front = replace(self._endpoint, address=own_address), False
+                self._endpoint = replace(self._endpoint, address=own_address)
+                self._is_behind_front = False
                 return
 
     def _on_failure(self, failure: Failure) -> None:
@@ -465,17 +479,29 @@ class EtcdSession:
             self._emit(source, text)
 
     def _emit(self, source: str, text: str) -> None:
-        self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.REST, text, source, 200))
+        self._on_observation(
+            Observation(
+                observer=self._name,
+                epoch=self._epoch,
+                received_ns=self._now_ns(),
+                kind=Kind.REST,
+                text=text,
+                source=source,
+                status=200,
+            )
+        )
 
     def _announce(self, phase: Phase, failure: Failure = Failure(Cause.NONE)) -> None:  # noqa: B008 - it is immutable
         """Report a change of the connection. Repeated failures with the same cause are reported once."""
         if (phase, failure.cause) == (self._phase, self._cause):
             return
-        self._phase, self._cause = phase, failure.cause
+        self._phase = phase
+        self._cause = failure.cause
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
         outcome = "failed, and is retried" if phase is Phase.BACKOFF else phase
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
-        attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._options.node
+        attempt = int(phase is Phase.BACKOFF)
+        node = None if self._has_worked else self._options.node
         change = ConnectionChange(
             phase,
             failure.cause,

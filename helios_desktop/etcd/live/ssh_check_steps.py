@@ -45,7 +45,8 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
             address = await route.locate()
         except CallError as error:
             return await _with_reason(error.failure, route)
-        found, port = route.prepared_site().distribution, f"etcd listens on {address.host_and_port}"
+        found = route.prepared_site().distribution
+        port = f"etcd listens on {address.host_and_port}"
         if found is not None:
             return ok(f"{found.name}: {port}. The key {found.key_file} stays on the node.", found.name)
         if route.is_encrypted:

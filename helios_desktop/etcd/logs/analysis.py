@@ -113,7 +113,8 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
         fault for fault in faults if fault.is_lost and fault.cause not in {"stopped", "frozen", *_CUT_OFF}
     )
     for fault in faults:
-        since_ns, until_ns = fault.since_ns, fault.until_ns
+        since_ns = fault.since_ns
+        until_ns = fault.until_ns
         if fault.cause in _SLOWNESS:
             # Whatever a process did when it froze takes that long, too.
             ends = (since_ns, until_ns or max(line.at_ns for line in fault.lines))
@@ -166,7 +167,11 @@ def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
         logs = sorted(
             (cluster.logs[member] for member in members if member in cluster.logs), key=lambda log: log.covered
         )
-        last = logs[-1] if logs else MemberLog(members[-1], name, "", [], [], [])
+        last = (
+            logs[-1]
+            if logs
+            else MemberLog(member_id=members[-1], name=name, host="", entries=[], covered=[], written=[])
+        )
         covered = merge_spans((span for log in logs for span in log.covered), 0)
         yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
 
@@ -176,15 +181,18 @@ def _steps(past: ClusterPast, stops: Stops, timeline: MemberTimeline) -> Iterato
     ends = {stop.run: stop for stop in stops.by_member[member]}
     for run in timeline.runs:
         changes = [(entry.at_ns, entry, None, "") for entry, _config in run.changes]
-        term, leader = None, ""
+        term = None
+        leader = ""
         for at_ns, entry, new_term, new_leader in sorted([*run.states, *changes], key=lambda item: item[0]):
             if new_term is not None:
-                term, leader = new_term, new_leader
+                term = new_term
+                leader = new_leader
             if term is not None:
                 yield _step(past, member, run, at_ns, entry, (term, leader))
         stop = ends.get(run)
         if run.states and (stop is not None or run.end is not None or run is not timeline.runs[-1]):
-            at_ns, entry = run.last_ns, run.last
+            at_ns = run.last_ns
+            entry = run.last
             if stop is not None:
                 # If no peer noticed the end, the state is unknown from its last line on.
                 at_ns = stop.ended[0] if stop.ending is ProcessEnd.UNNOTICED else stop.since_ns
@@ -203,7 +211,12 @@ def _step(
     elif leader == member:
         role = Role.LEADER
     else:
-        role = Role.LEARNER if member in config.learners else Role.FOLLOWER if leader else Role.CANDIDATE
+        if member in config.learners:
+            role = Role.LEARNER
+        elif leader:
+            role = Role.FOLLOWER
+        else:
+            role = Role.CANDIDATE
     return RaftStep(
         at_ns=at_ns,
         member=past.name(member),

@@ -79,9 +79,11 @@ def _since(history: LogHistory, since_ns: int) -> LogHistory:
 
 def _until_now(observations: Iterator[Observation], since_ns: int, now_ns: int) -> Iterator[Observation]:
     """Yield the observations within these times, and then close an observer, which ends the past."""
-    observer, at_ns = "", since_ns
+    observer = ""
+    at_ns = since_ns
     for observation in observations:
-        observer, at_ns = observer or observation.observer, max(since_ns, min(observation.received_ns, now_ns))
+        observer = observer or observation.observer
+        at_ns = max(since_ns, min(observation.received_ns, now_ns))
         yield replace(observation, received_ns=at_ns)
     if observer:
         yield connection_observation(observer, 1, at_ns, ConnectionChange(Phase.CLOSED))

@@ -59,7 +59,8 @@ def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observati
     logged = [member for member in history.members if member.covered]
     if not logged:
         return
-    first_ns, last_ns = min(member.covered[0][0] for member in logged), max(member.covered[-1][1] for member in logged)
+    first_ns = min(member.covered[0][0] for member in logged)
+    last_ns = max(member.covered[-1][1] for member in logged)
     writers = _Writers(history, logged[0].name)
     changes = [*_state_changes(history, last_ns), *_condition_changes(history, writers)]
     changes.sort(key=lambda change: (change.at_ns, change.order))
@@ -69,7 +70,8 @@ def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observati
     for member in logged:
         yield connection_observation(member.name, 1, first_ns, ConnectionChange(Phase.LIVE, source=NAME))
         yield _observation(member.name, first_ns, None, opening)
-    at_ns, calm_ns = None, last_ns
+    at_ns = None
+    calm_ns = last_ns
     for at_ns, together in groupby(changes, key=lambda change: change.at_ns):
         if calm_ns < min(at_ns, last_ns):
             yield tick(calm_ns)
@@ -89,7 +91,9 @@ def _observation(member: str, at_ns: int, line: LogLine | None, conclusion: Conc
     if conclusion is not None:
         text["conclusion"] = conclusion
     source = "" if line is None else safe_name(f"{line.file[-150:]}:{line.number}")
-    return Observation(member, 1, at_ns, Kind.LOG, _encode(text).decode(), source)
+    return Observation(
+        observer=member, epoch=1, received_ns=at_ns, kind=Kind.LOG, text=_encode(text).decode(), source=source
+    )
 
 
 def _listed(history: LogHistory, step: RaftStep | None) -> tuple[ListedMember, ...]:
@@ -114,14 +118,21 @@ def _state_changes(history: LogHistory, last_ns: int) -> Iterator[_Change]:
     for member in history.members:
         for _since_ns, until_ns in member.covered:
             if until_ns < last_ns:
-                yield _Change(until_ns, _Order.LOG_ENDS, member.name, None, Conclusion(log_ends=True))
+                yield _Change(
+                    at_ns=until_ns,
+                    order=_Order.LOG_ENDS,
+                    member=member.name,
+                    line=None,
+                    conclusion=Conclusion(log_ends=True),
+                )
 
 
 class _Writers:
     """Finds the member that wrote a line, and the first line about Raft from a time on."""
 
     def __init__(self, history: LogHistory, default: str) -> None:
-        self._steps, self.default = history.steps, default
+        self._steps = history.steps
+        self.default = default
         self._offsets_ns = {member.name: member.offset_ns for member in history.members if member.covered}
         self._by_file: dict[str, set[str]] = {}
         for step in history.steps:
@@ -170,14 +181,32 @@ def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Chan
             is_lost=fault.is_lost,
             outage=outage,
         )
-        yield _Change(fault.since_ns, _Order.BEGINS, member, line, Conclusion(begins=condition, number=number))
+        yield _Change(
+            at_ns=fault.since_ns,
+            order=_Order.BEGINS,
+            member=member,
+            line=line,
+            conclusion=Conclusion(begins=condition, number=number),
+        )
         if fault.until_ns is not None:
             until_ns = max(fault.until_ns, fault.since_ns + _MOMENT_NS)
-            yield _Change(until_ns, _Order.ENDS, member, None, Conclusion(ends=True, number=number))
+            yield _Change(
+                at_ns=until_ns,
+                order=_Order.ENDS,
+                member=member,
+                line=None,
+                conclusion=Conclusion(ends=True, number=number),
+            )
     # An outage needs a tick at its end while it is still a condition.
     for logged in history.outages:
         if logged.ended_ns is not None:
-            yield _Change(max(logged.ended_ns), _Order.STATE, writers.default, None, Conclusion())
+            yield _Change(
+                at_ns=max(logged.ended_ns),
+                order=_Order.STATE,
+                member=writers.default,
+                line=None,
+                conclusion=Conclusion(),
+            )
 
 
 def _severity(fault: LoggedFault, outage: Outage | None) -> Severity:
@@ -208,7 +237,14 @@ def _outage_fault(
     )
     until_ns = None if ended_ns is None else max(ended_ns, since_ns) + 1
     lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns[0], ended_ns)
-    fault = LoggedFault("no_leader", (), since_ns, until_ns, "The cluster has no leader.", lines)
+    fault = LoggedFault(
+        cause="no_leader",
+        members=(),
+        since_ns=since_ns,
+        until_ns=until_ns,
+        text="The cluster has no leader.",
+        lines=lines,
+    )
     if logged.is_refused:
         fault = replace(fault, cause="writes_stopped", text="An alarm blocks writes.")
     elif not _is_long(outage) and since_ns in elections:

@@ -135,7 +135,8 @@ def _is_plausible(condition: ProvedCondition) -> bool:
 def _with_state(
     memory: LogMemory, report: MemberReport, state: State, observation: Observation
 ) -> tuple[LogMemory, MemberReport]:
-    at_ns, is_running = observation.received_ns, state.role is not Role.UNKNOWN
+    at_ns = observation.received_ns
+    is_running = state.role is not Role.UNKNOWN
     if is_running and memory.stopped_ns is not None:
         report = replace(report, restart=Sourced(Restart(memory.stopped_ns), observation))
     has_leader = state.leader is not None if is_running else None

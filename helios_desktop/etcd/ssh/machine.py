@@ -75,12 +75,14 @@ class Attempts:
         if now_s - self._last_s > _STABLE_S:
             self._first_s = now_s
         pause_s = min(MAX_BACKOFF_S, max(FIRST_BACKOFF_S, (now_s - self._first_s) / 10))
-        self.failure, self._last_s = failure, now_s
+        self.failure = failure
+        self._last_s = now_s
         self._retry_s = now_s + (self._user_pause_s if needs_user(failure.cause, has_worked=True) else pause_s)
 
     def reset(self) -> None:
         """Allow an attempt now."""
-        self.failure, self._last_s = None, -math.inf
+        self.failure = None
+        self._last_s = -math.inf
 
 
 class SshMachine:
@@ -193,7 +195,8 @@ class SshMachine:
         }
 
     def _options(self) -> Iterator[str]:
-        settings, has_user = self._settings, self._machines.questions.ask is not None
+        settings = self._settings
+        has_user = self._machines.questions.ask is not None
         if not has_user:
             yield "-oBatchMode=yes"
         if "gssapidelegatecredentials" in settings:

@@ -71,7 +71,8 @@ class SshChannel:
 
     async def read_all(self) -> list[str]:
         """Return the lines that the command writes, and close the stream."""
-        output, loop = bytearray(), asyncio.get_running_loop()
+        output = bytearray()
+        loop = asyncio.get_running_loop()
         with self.socket, contextlib.suppress(ConnectionError):
             while len(output) < _MAX_OUTPUT_BYTES and (data := await loop.sock_recv(self.socket, 65536)):
                 output += data
@@ -185,7 +186,8 @@ class Master:
                 continue
             if not has_text:
                 if not self._has_responded:
-                    self._has_responded, self._process.errors = True, ""
+                    self._has_responded = True
+                    self._process.errors = ""
                 query.done.set()
             elif query.size < _MAX_OUTPUT_BYTES:
                 query.size += len(line)
@@ -234,7 +236,9 @@ class Master:
 
     async def _skip_greeting(self, stream: socket.socket) -> bool:
         """Read up to the marker, and no byte more. Return False if there is none."""
-        end, received, loop = f"{self._marker}\n".encode(), bytearray(), asyncio.get_running_loop()
+        end = f"{self._marker}\n".encode()
+        received = bytearray()
+        loop = asyncio.get_running_loop()
         with contextlib.suppress(ConnectionError):
             while len(received) < _MAX_GREETING_BYTES and (byte := await loop.sock_recv(stream, 1)):
                 received += byte
@@ -245,7 +249,8 @@ class Master:
     async def open_port(self, host_and_port: str) -> SshChannel:
         """Return a stream to a port, which sshd forwards. Raises `NotStartedError`, too."""
         channel = await self._start_channel("-oLogLevel=DEBUG1", "-W", host_and_port, "--", "master")
-        process, changed = channel.process, asyncio.Event()
+        process = channel.process
+        changed = asyncio.Event()
         process.on_change = changed.set
         async with _until_started(channel):
             while _FORWARDING not in process.errors:

@@ -35,7 +35,8 @@ def secrets_for(text: str, host: str, *, may_share: bool) -> tuple[Secret, ...]:
     match = _PASSWORD.fullmatch(text.strip())
     if match is None:
         return ()
-    kind, asker = f"password of {match[1] or match[3]}", match[2] or match[4]
+    kind = f"password of {match[1] or match[3]}"
+    asker = match[2] or match[4]
     return (Secret(kind, asker), Secret(kind)) if may_share and asker == host else (Secret(kind, asker),)
 
 
@@ -103,7 +104,8 @@ class Conversation:
             questions.declined.update(secrets)
             raise CallError(Failure(Cause.SSH_CANCELLED))
         if secrets:
-            self._given[secrets], self._askers[secrets] = answer, asker
+            self._given[secrets] = answer
+            self._askers[secrets] = asker
         return answer
 
     def remember(self, except_for: str | None = None) -> None:

@@ -27,7 +27,8 @@ def check_ssh() -> Verdict:
     if found is None:
         command = install_command([package_here(("openssh-client", "openssh-clients", "openssh"))])
         return note("OpenSSH is not installed. Only ssh:// needs it.", f"To install it: {command}")
-    major, minor = int(found[1]), int(found[2])
+    major = int(found[1])
+    minor = int(found[2])
     if (major, minor) < _MIN_OPENSSH:
         advice = "For ssh://, use a known host and a key in ssh-agent, or install OpenSSH 8.4 or later."
         return note(f"OpenSSH {major}.{minor} may be unable to pass its prompts to this program.", advice)

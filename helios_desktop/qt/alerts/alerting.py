@@ -157,7 +157,8 @@ class _Cluster:
 
     def find_events(self) -> None:
         """Find the events of new alerts, and forget those of alerts that are gone."""
-        alerts, monitor = self.alerting.all, self.opened.monitor
+        alerts = self.alerting.all
+        monitor = self.opened.monitor
         for alert in alerts:
             if alert.number not in self._events and monitor is not None:
                 self._events[alert.number] = event_of_alert(monitor.log, alert)

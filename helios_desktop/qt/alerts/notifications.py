@@ -177,7 +177,8 @@ class DesktopNotifications:
         key = (shown.opened, *shown.alert.key)
         self._shown[key] = shown
         now = self._settings.current
-        style, cluster = TimeStyle(now.window.times), shown.opened.shown_config.name
+        style = TimeStyle(now.window.times)
+        cluster = shown.opened.shown_config.name
         alert = replace(shown.alert, text=shown.short_text)
         self._tasks.start(self._show(key, notice_of(alert, cluster, style, has_sound=now.alerts.sound)))
 

@@ -127,7 +127,8 @@ async def _main(
         host = WindowHost(app, program, session, layout, settings, theme)
         window = host.window
         if not is_offscreen:
-            program.ask_for, session.ask = window.questions.ask_for, window.questions.ask
+            program.ask_for = window.questions.ask_for
+            session.ask = window.questions.ask
         notifications = AlertController(app, program, window, settings)
         # The error can occur while Qt paints, when the layout must not change.
         errors = ErrorReporter(lambda text: QTimer.singleShot(0, window, partial(window.show_error, text)))

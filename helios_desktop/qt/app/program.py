@@ -91,7 +91,13 @@ class Program:
             show(monitor)
 
         await watch(
-            self.asking(config), self.journals, self.now_ns, show_monitor, on_message, self._limits, self.fleet.refused
+            config=self.asking(config),
+            folder=self.journals,
+            now_ns=self.now_ns,
+            on_monitor=show_monitor,
+            on_message=on_message,
+            limits=self._limits,
+            refused=self.fleet.refused,
         )
 
     def _save_topics(self, monitor: Monitor) -> None:

@@ -141,7 +141,8 @@ class WindowHost:
         Raises:
             RecordingError: The files cannot be read.
         """
-        window, has_gone_back = self.window, self._navigator.begin_loading()
+        window = self.window
+        has_gone_back = self._navigator.begin_loading()
 
         def is_unwanted() -> bool:
             return window.is_closed or has_gone_back()

@@ -97,7 +97,12 @@ def read_last_state(journal: Path) -> LastKnownState | None:
             )
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
             return LastKnownState(
-                health.level, health.headline, seen_ns, runs[-1].started_ns, span[0], size_of(journal)
+                level=health.level,
+                headline=health.headline,
+                seen_ns=seen_ns,
+                opened_ns=runs[-1].started_ns,
+                first_ns=span[0],
+                size_bytes=size_of(journal),
             )
     except RecordingError:
         return None
@@ -107,13 +112,13 @@ def read_histories(folder: Path) -> list[RecentRecording]:
     """Return an entry for each journal in `folder` that has data or an error, also of unsaved clusters. It blocks."""
     return [
         RecentRecording(
-            history.path,
-            history.last_ns,
-            history.about.get("cluster") or history.path.stem,
-            history.first_ns,
-            history.last_ns,
-            size_of(history.path),
-            history.error,
+            path=history.path,
+            used_ns=history.last_ns,
+            cluster=history.about.get("cluster") or history.path.stem,
+            first_ns=history.first_ns,
+            last_ns=history.last_ns,
+            size_bytes=size_of(history.path),
+            error=history.error,
         )
         for history in list_histories(folder)
         if history.last_ns
@@ -180,7 +185,8 @@ class SavedClusterRow(RowButton):
         """Opens the same menu as a right click."""
         self.manage.setAccessibleName(f"Manage {saved_cluster.name or gateways_text(saved_cluster)}")
         self.manage.clicked.connect(lambda: self.customContextMenuRequested.emit(self.manage.geometry().bottomLeft()))
-        place, count = gateways_text(saved_cluster), len(saved_cluster.addresses)
+        place = gateways_text(saved_cluster)
+        count = len(saved_cluster.addresses)
         if count > 1:
             place = f"{plural(count, 'server')}, {place}"
         self._place = place
@@ -212,9 +218,12 @@ class SavedClusterRow(RowButton):
             is_unreadable: The cluster has a history, but it cannot be read.
         """
         if is_unreadable:
-            symbol, state, self._opened = "warning", ("Unknown", ""), ("History cannot be read", "See below")
+            symbol = "warning"
+            state = ("Unknown", "")
+            self._opened = ("History cannot be read", "See below")
         elif last_state is None:
-            symbol, state = "question", ("Unknown", "never reached")
+            symbol = "question"
+            state = ("Unknown", "never reached")
             self._opened = "Not opened yet", "Nothing recorded"
         else:
             symbol = _SYMBOLS.get(last_state.level, "warning")
@@ -223,7 +232,8 @@ class SavedClusterRow(RowButton):
             length = age_text(last_state.seen_ns - last_state.first_ns)
             opened = f"Opened {day_text(last_state.opened_ns, now_ns, self._view.times)}"
             self._opened = opened, f"{length} of history, {size_text(last_state.size_bytes)}"
-        self._symbol, self._state = symbol, state
+        self._symbol = symbol
+        self._state = state
         self._update()
 
     def _update(self) -> None:
@@ -231,8 +241,11 @@ class SavedClusterRow(RowButton):
         saved_cluster = self.saved_cluster
         words = (saved_cluster.name, saved_cluster.environment, self._place, *self._state, *self._opened)
         self.setAccessibleName(", ".join(word for word in words if word))
-        theme, measures, is_selected = self._view.theme, measures_for(self.window().width()), self.is_selected
-        muted, word = theme.text_secondary, saved_cluster.environment
+        theme = self._view.theme
+        measures = measures_for(self.window().width())
+        is_selected = self.is_selected
+        muted = theme.text_secondary
+        word = saved_cluster.environment
         show_kind(self, "selected" if is_selected else "")
         self._name.display(saved_cluster.name or gateways_text(saved_cluster), measures.title)
         if saved_cluster.colour:
@@ -289,7 +302,8 @@ class RecordingRow(RowButton):
         )
         self.setAccessibleName(f"{self._name}, {self._about}")
         self.setToolTip(plain_tip(recording.error or str(recording.path)))
-        self._mark, self._texts = Symbol(), (Text("dim"), Text("", MEDIUM), Text("dim"), Text("dim"))
+        self._mark = Symbol()
+        self._texts = (Text("dim"), Text("", MEDIUM), Text("dim"), Text("dim"))
         used, name, about, size = self._texts
         used.setFixedWidth(scaled(112))
         self.setLayout(hbox(used, self._mark, name, about, size, margins=(OUTDENT, 5, OUTDENT, 5), grows=about))
@@ -297,7 +311,8 @@ class RecordingRow(RowButton):
         self._update()
 
     def _update(self) -> None:
-        theme, lines = self._view.theme, (self._used, self._name, self._about, size_text(self.recording.size_bytes))
+        theme = self._view.theme
+        lines = (self._used, self._name, self._about, size_text(self.recording.size_bytes))
         if self.recording.error:
             self._mark.display("warning", theme.level_colour(Health.DEGRADED))
         else:
@@ -324,6 +339,7 @@ def _short_error(recording: RecentRecording) -> str:
 def _period(recording: RecentRecording, times: TimeStyle) -> str:
     if recording.first_ns is None or recording.last_ns is None:
         return ""
-    first_ns, last_ns = recording.first_ns, recording.last_ns
+    first_ns = recording.first_ns
+    last_ns = recording.last_ns
     last = minute_text(last_ns, times, with_day=date_text(first_ns, times) != date_text(last_ns, times))
     return f"{minute_text(first_ns, times, with_day=True)} to {last}"

@@ -50,16 +50,28 @@ class CommandController:
     def _own_actions(self) -> tuple[Action, ...]:
         tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (
-            Action(PALETTE, "Find &anything…", self.palette.open, MenuSection.SEARCH, SEARCH_KEYS, tip=tip),
             Action(
-                "help.docs", "&Documentation", self._show_docs, MenuSection.HELP, "F1", synonyms="guide manual tutorial"
+                id=PALETTE,
+                title="Find &anything…",
+                run=self.palette.open,
+                place=MenuSection.SEARCH,
+                keys=SEARCH_KEYS,
+                tip=tip,
             ),
             Action(
-                "shortcuts.show",
-                "&Keyboard shortcuts",
-                self.show_shortcuts,
-                MenuSection.HELP,
-                "Ctrl+/",
+                id="help.docs",
+                title="&Documentation",
+                run=self._show_docs,
+                place=MenuSection.HELP,
+                keys="F1",
+                synonyms="guide manual tutorial",
+            ),
+            Action(
+                id="shortcuts.show",
+                title="&Keyboard shortcuts",
+                run=self.show_shortcuts,
+                place=MenuSection.HELP,
+                keys="Ctrl+/",
                 synonyms="keys hotkeys help",
             ),
             Action("help.about", "&About Helios Desktop", self._show_about, MenuSection.HELP, synonyms="version"),

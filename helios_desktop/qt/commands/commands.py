@@ -113,7 +113,8 @@ class Commands(QObject):
 
     def _update(self) -> None:
         for action in self._declared.values():
-            qt_action, disabled_reason = self._qt_actions[action.id], self.disabled_reason(action)
+            qt_action = self._qt_actions[action.id]
+            disabled_reason = self.disabled_reason(action)
             qt_action.setText(self._title_with_mnemonic(action))
             qt_action.setToolTip(disabled_reason or action.tip or self.title(action))
             qt_action.setEnabled(not disabled_reason)

@@ -42,7 +42,8 @@ class DocsDialog(QDialog):
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         paths = [path for pattern in _PAGES for path in sorted(_docs_folder().glob(pattern))]
         self._urls = [QUrl.fromLocalFile(path) for path in paths]
-        self.pages, self.text = QListWidget(), _Page(openExternalLinks=True)
+        self.pages = QListWidget()
+        self.text = _Page(openExternalLinks=True)
         self.pages.setWordWrap(True)
         self.pages.setSpacing(2)
         self.pages.setAccessibleName("Pages")

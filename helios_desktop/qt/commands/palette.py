@@ -79,7 +79,8 @@ class PaletteModel(QAbstractListModel):
         for match in found:
             entry = self._entries[match.title_index]
             groups.setdefault(entry.group, []).append((entry, match.letters))
-        self._rows, self._letters = [], {}
+        self._rows = []
+        self._letters = {}
         for name, matches in groups.items():
             self._rows.append(name)
             for entry, letters in matches:
@@ -141,10 +142,18 @@ class PaletteDelegate(QStyledItemDelegate):
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw a cell."""
-        theme, entry, room = self.theme, self._model.entry(index.row()), QRectF(option.rect)
+        theme = self.theme
+        entry = self._model.entry(index.row())
+        room = QRectF(option.rect)
         middle = room.center().y()
         if entry is None:
-            draw_text(painter, room.left() + 20, middle + 2, str(index.data()), theme.text_secondary)
+            draw_text(
+                painter=painter,
+                x=room.left() + 20,
+                middle=middle + 2,
+                text=str(index.data()),
+                colour=theme.text_secondary,
+            )
             return
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
@@ -152,7 +161,7 @@ class PaletteDelegate(QStyledItemDelegate):
         muted = theme.text_secondary if is_current else theme.text_tertiary
         hint = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
         hint_left = room.right() - 20 - measure_text(hint)
-        draw_text(painter, hint_left, middle, hint, muted)
+        draw_text(painter=painter, x=hint_left, middle=middle, text=hint, colour=muted)
         right = hint_left - 12
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
@@ -168,7 +177,15 @@ class PaletteDelegate(QStyledItemDelegate):
         if not (found or in_title or entry.disabled_reason) and _beginnings(entry.synonyms, self._model.words):
             detail = f"also: {entry.synonyms}"
             found = _beginnings(detail, self._model.words)
-        _draw_marked(painter, left + 8, middle, detail, found, theme.text_secondary, right)
+        _draw_marked(
+            painter=painter,
+            left=left + 8,
+            middle=middle,
+            text=detail,
+            bold=found,
+            text_colour=theme.text_secondary,
+            right=right,
+        )
 
 
 def _draw_marked(
@@ -292,7 +309,8 @@ class Palette(QFrame):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Handle the keys that the field does not use."""
-        row, last = self.list.currentIndex().row(), self.model.rowCount() - 1
+        row = self.list.currentIndex().row()
+        last = self.model.rowCount() - 1
         match event.key():
             case Qt.Key.Key_Down:
                 self._select(0 if row == last else row + 1)

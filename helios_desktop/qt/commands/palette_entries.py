@@ -184,10 +184,19 @@ def node_entries(
         role = member.other_role if member.role is Role.UNKNOWN else source.state.role_word(member)
         symbol = ROLE_SYMBOLS[member.role]
         if member.is_lost:
-            role, symbol = member.lost_text, "cross"
+            role = member.lost_text
+            symbol = "cross"
         short = short_names(source.state.members).of(name)
         words = _NODE_SYNONYMS if short == name else f"{name} {_NODE_SYNONYMS}"
-        yield PaletteEntry(f"node.{name}", short, "Nodes", partial(go_to, name), role, synonyms=words, symbol=symbol)
+        yield PaletteEntry(
+            id=f"node.{name}",
+            title=short,
+            group="Nodes",
+            run=partial(go_to, name),
+            detail=role,
+            synonyms=words,
+            symbol=symbol,
+        )
         only = f"Only {short} in the timeline"
         yield PaletteEntry(f"node.only.{name}", only, "Filters", partial(show_only, name), symbol="search")
 
@@ -216,22 +225,22 @@ def cluster_entries(
         run = partial(show, cluster)
         detail = "this window" if cluster is shown else ""
         yield PaletteEntry(
-            name,
-            cluster.shown_config.name,
-            "Clusters",
-            run,
-            detail,
+            id=name,
+            title=cluster.shown_config.name,
+            group="Clusters",
+            run=run,
+            detail=detail,
             symbol="dot",
             label=cluster.shown_config.environment,
         )
     for saved_cluster in saved_clusters:
         if saved_cluster.id not in ids:
             yield PaletteEntry(
-                f"cluster.saved.{saved_cluster.id}",
-                saved_cluster.name,
-                "Clusters",
-                partial(open_, saved_cluster),
-                gateways_text(saved_cluster),
+                id=f"cluster.saved.{saved_cluster.id}",
+                title=saved_cluster.name,
+                group="Clusters",
+                run=partial(open_, saved_cluster),
+                detail=gateways_text(saved_cluster),
                 symbol="dot_outline",
                 label=saved_cluster.environment,
             )
@@ -270,5 +279,13 @@ def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: Ti
     """
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
         at = date_time_text(note.at_ns, style, with_zone=True)
-        title, detail = note.text.partition("\n")[0] or at, at if note.text else ""
-        yield PaletteEntry(f"note.{note.id}", title, "Bookmarks", partial(go_to, note), detail, symbol="bookmark")
+        title = note.text.partition("\n")[0] or at
+        detail = at if note.text else ""
+        yield PaletteEntry(
+            id=f"note.{note.id}",
+            title=title,
+            group="Bookmarks",
+            run=partial(go_to, note),
+            detail=detail,
+            symbol="bookmark",
+        )

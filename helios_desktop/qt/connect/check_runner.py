@@ -77,11 +77,10 @@ class ConnectionTest(QWidget):
         self.verdict = _VerdictBox()
         self.advice = make_note()
         self.use_ssh = ToolButton("Or use etcd over SSH, which needs no local files", "arrow")
-        self._steps, self._members = vbox(), vbox()
-        self._members_title, self._advice_title = (
-            make_label("Cluster", kind="heading"),
-            make_label("What to do", kind="heading"),
-        )
+        self._steps = vbox()
+        self._members = vbox()
+        self._members_title = make_label("Cluster", kind="heading")
+        self._advice_title = make_label("What to do", kind="heading")
         self._build()
         self.clear()
 
@@ -205,7 +204,10 @@ class _ResultRow(QWidget):
 
     def __init__(self, row: SummaryRow, name: str, name_px: float) -> None:
         super().__init__()
-        symbol, first, middle, end = Symbol(), Text(), Text("dim"), make_label(row.end, kind="faint")
+        symbol = Symbol()
+        first = Text()
+        middle = Text("dim")
+        end = make_label(row.end, kind="faint")
         self.setLayout(hbox(symbol, first, middle, end, margins=(_INSET, 6, _INSET, 6), grows=middle))
         symbol.display(_SYMBOLS[row.mark], _mark_colour(row.mark, theme_of(self)))
         first.display(name)
@@ -221,14 +223,17 @@ class _VerdictBox(QFrame):
 
     def __init__(self) -> None:
         super().__init__()
-        self._symbol, self.title, self.detail = Symbol(), make_note(kind="emphasis"), make_note()
+        self._symbol = Symbol()
+        self.title = make_note(kind="emphasis")
+        self.detail = make_note()
         self.title.setFont(ui_font(TITLE, QFont.Weight.DemiBold))
         self.setProperty("kind", "verdict")
         head = hbox(self._symbol, self.title, grows=self.title)
         self.setLayout(vbox(head, self.detail, gap=SPACE, margins=(_INSET, 14, GAP, 14)))
 
     def show_summary(self, summary: CheckSummary) -> None:
-        theme, outcome = theme_of(self), summary.outcome
+        theme = theme_of(self)
+        outcome = summary.outcome
         if outcome is not None and summary.title != self.title.text():
             announce(self, f"{summary.title} {summary.detail}")
         show_text(self.title, summary.title)

@@ -175,10 +175,16 @@ def _step_rows(check: ClusterCheck) -> tuple[SummaryRow, ...]:
 
 def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckResult]) -> SummaryRow:
     ports = {address.port for address in found}
-    port = "The port" if len(ports) > 1 else f"Port {min(ports)}" if min(ports) else "The socket"
+    if len(ports) > 1:
+        port = "The port"
+    elif min(ports):
+        port = f"Port {min(ports)}"
+    else:
+        port = "The socket"
     passed, failed = (phrase.format(port=port) for phrase in _PHRASES.get(step, ("", step_name(step))))
     failures = {address: result for address, result in found.items() if result.outcome is Outcome.FAILED}
-    good, total = len(found) - len(failures), len(check.results)
+    good = len(found) - len(failures)
+    total = len(check.results)
     count = f"{good} of {total} hosts" if total > 1 else ""
     if failures:
         address, first = next(iter(failures.items()))
@@ -210,7 +216,9 @@ def _ready(check: ClusterCheck) -> CheckSummary:
     state = check.state
     if state is None or not state.members:
         return CheckSummary("Ready to connect", outcome=Outcome.OK)
-    health, total, responding = state.health, len(state.members), len(responding_members(state))
+    health = state.health
+    total = len(state.members)
+    responding = len(responding_members(state))
     if responding >= total:
         members = f"all {total} {state.noun}s respond" if total > 1 else f"its only {state.noun} responds"
     else:
@@ -266,7 +274,8 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     if summary.field in {"username", "password"} and config.credentials.is_anonymous:
         if failure.cause is Cause.BAD_CREDENTIALS:
             user = "an administrator, or a token" if accepts_tokens(config.addresses) else "an etcd user"
-            detail, advice = "Authentication is enabled there.", f"Enter the username and the password of {user}."
+            detail = "Authentication is enabled there."
+            advice = f"Enter the username and the password of {user}."
             return replace(summary, title="Login required", detail=detail, advice=advice, field="username")
     elif summary.field == "password" and not config.credentials.has_login:
         return replace(summary, field="token")

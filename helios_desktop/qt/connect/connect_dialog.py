@@ -211,7 +211,8 @@ class ConnectDialog(ModalDialog):
             return None
 
     def _saved_cluster(self) -> SavedCluster:
-        name, known = self.form.name.text().strip(), self._known
+        name = self.form.name.text().strip()
+        known = self._known
         # Connecting under another name creates a new saved cluster; editing the name does not.
         is_known = known is not None and bool(known.id) and (self._only_saves or known.name == name)
         saved_id = known.id if known is not None and is_known else ""

@@ -113,7 +113,9 @@ class ConnectForm(QWidget):
 
     def credentials(self) -> Credentials:
         """Return the entered credentials. If there is a token, a name without a password is ignored."""
-        username, password, token = self.username.text().strip(), self.password.text(), clean_token(self._text("token"))
+        username = self.username.text().strip()
+        password = self.password.text()
+        token = clean_token(self._text("token"))
         return Credentials(username if password or not token else "", password, token, is_typed=True)
 
     def show_error(self, name: str, message: str) -> None:
@@ -195,7 +197,8 @@ class ConnectForm(QWidget):
 
     def _update(self) -> None:
         """Show the rows and hints that apply now, and no earlier mistake."""
-        choice, rows = self.choice, self.rows
+        choice = self.choice
+        rows = self.rows
         self.choices.buttons[choice].setChecked(True)
         rows["address"].label.setText(choice.label)
         rows["address"].hint = choice.hint
@@ -211,7 +214,8 @@ class ConnectForm(QWidget):
 
     def _arrange(self) -> None:
         """Put the rows in the order of the choice, also for Tab."""
-        order, plain = self._main_rows(), self._plain_hosts()
+        order = self._main_rows()
+        plain = self._plain_hosts()
         order += ["more", *(self._more_rows() if self.more.isChecked() else ())]
         has_secret = bool(self.password.text() or self._text("token"))
         if self._asks_plain_text or (plain and has_secret):
@@ -239,7 +243,8 @@ class ConnectForm(QWidget):
                 yield from self.environment.buttons.values() if control is self.environment else [control]
 
     def _describe_files(self) -> dict[str, FileNote]:
-        tls, now_s = self._tls(), time.time()
+        tls = self._tls()
+        now_s = time.time()
         return {
             "ca_file": describe_certificate(tls.ca_file, now_s, is_client=False) if tls.ca_file else FileNote(),
             "cert_file": describe_certificate(tls.cert_file, now_s, is_client=True) if tls.cert_file else FileNote(),

@@ -33,7 +33,8 @@ class ChoiceBar(QFrame):
         self.setProperty("kind", "segments")
         self.setAccessibleName("What to connect to")
         self.buttons = {choice: QRadioButton(choice.title) for choice in choices}
-        group, row = QButtonGroup(self), QHBoxLayout(self)
+        group = QButtonGroup(self)
+        row = QHBoxLayout(self)
         row.setContentsMargins(PAD, GAP, PAD, GAP)
         for number, (choice, button) in enumerate(self.buttons.items()):
             button.setAccessibleDescription(choice.subtitle)
@@ -109,7 +110,8 @@ class FormRow(QWidget):
         super().__init__()
         self.field = field
         self.controls = [widget for widget in (field, beside, below) if widget is not None]
-        self.label, self.note = make_label(text, kind="dim"), make_note(kind="faint")
+        self.label = make_label(text, kind="dim")
+        self.note = make_note(kind="faint")
         self.hint = hint
         self.label.setBuddy(field)
         self.label.setFixedWidth(LABEL_PX)

@@ -26,7 +26,8 @@ class LogFiles(QWidget):
     def __init__(self) -> None:
         super().__init__()
         self.list = QListWidget()
-        self.add_files, self.add_folder = QPushButton("Add files…"), QPushButton("Add folder…")
+        self.add_files = QPushButton("Add files…")
+        self.add_folder = QPushButton("Add folder…")
         self.remove = make_button("Remove", self._remove_selected)
         self.note = make_note(kind="faint")
         self._build()

@@ -68,21 +68,32 @@ class GraphActions:
             ("range", "Time range from … to …", self.ask_range, "", ""),
         )
         for name, title, run, keys, tip in actions:
-            yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, needs_data)
+            yield Action(
+                id=f"graphs.{name}",
+                title=title,
+                run=run,
+                place=MenuSection.GRAPHS,
+                keys=keys,
+                tip=tip,
+                needs=needs_data,
+            )
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
         """Yield the time ranges, and the graphs that only this source has, such as custom metrics or kinds of RPC."""
         panel = self._panel
-        for length_s in LENGTHS_S if panel.view.source is not None else ():
-            title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"
-            yield PaletteEntry(f"range.{length_s}", title, "Time range", partial(panel.range.follow, length_s))
+        if panel.view.source is not None:
+            for length_s in LENGTHS_S:
+                title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"
+                yield PaletteEntry(f"range.{length_s}", title, "Time range", partial(panel.range.follow, length_s))
         for key, title in panel.selection.titles.items():
             if key not in panel.selection.standard:
-                run, words = partial(toggle_in_view, panel, key), f"{key} metric"
+                run = partial(toggle_in_view, panel, key)
+                words = f"{key} metric"
                 yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.shown.has(key), synonyms=words)
         for rpc, statistics in panel.selection.latencies.items():
             for statistic in sorted(statistics):
-                run, title = partial(show_latency, panel, rpc, statistic), f"{rpc} {statistic}"
+                run = partial(show_latency, panel, rpc, statistic)
+                title = f"{rpc} {statistic}"
                 yield PaletteEntry(f"graph.latency.{title}", title, "Graphs", run, synonyms="latency rpc")
 
     # The context menu
@@ -172,7 +183,13 @@ class GraphActions:
         """Open the dialog that sets the start and the end of the graphs' time range. Return without waiting."""
         panel = self._panel
         start_ns, end_ns = panel.visible_ns()
-        RangeDialog(panel, panel.range, (start_ns / NS, end_ns / NS), panel.known_s, panel.view.times).open()
+        RangeDialog(
+            parent=panel,
+            time_range=panel.range,
+            view=(start_ns / NS, end_ns / NS),
+            known=panel.known_s,
+            times=panel.view.times,
+        ).open()
 
     @property
     def _current(self) -> GraphRow | None:
@@ -207,7 +224,8 @@ class GraphActions:
 
             self._panel.updated.connect(again, Qt.ConnectionType.SingleShotConnection)
             return
-        times, title = clock_style(self._panel.view.times), graph.definition.title
+        times = clock_style(self._panel.view.times)
+        title = graph.definition.title
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         if any(period.is_reduced for period in graph.data.periods):
             unit += " [older rows can be only extremes: select a shorter range for all samples]"
@@ -221,7 +239,8 @@ class GraphActions:
     def _picture(self, graph: GraphRow) -> QImage:
         from helios_desktop.qt.graphs.picture import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
 
-        panel, view = self._panel, self._panel.view
+        panel = self._panel
+        view = self._panel.view
         panel.point(None)  # the picture has no pointer to explain another value
         times = clock_style(view.times)
         first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())

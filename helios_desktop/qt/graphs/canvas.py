@@ -102,7 +102,9 @@ class GraphCanvas(QWidget):
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
-        self.view, self.tasks, self._settings = view, tasks, settings
+        self.view = view
+        self.tasks = tasks
+        self._settings = settings
         self.range = VisibleRange(view, settings, self._first_s)
         self.range.setParent(self)  # so that its connections to functions end with the canvas
         self.selection = GraphSelection(standard_graphs(), settings)
@@ -119,7 +121,15 @@ class GraphCanvas(QWidget):
         self.data = VisibleData((), self.scale, 0, view.latest)
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
         self._loader = SampleLoader(tasks, self.redraw)
-        self._style = GraphStyle(view.theme, self._measures, view.times, view.names, {}, (), ())
+        self._style = GraphStyle(
+            theme=view.theme,
+            measures=self._measures,
+            times=view.times,
+            names=view.names,
+            colours={},
+            bands=(),
+            markers=(),
+        )
         self.drawn: Sequence[PlacedGraph] = ()
         self._graph_px = 100
         self._lanes_px = self._graph_count = self.gutter = self._names_px = 0
@@ -178,7 +188,8 @@ class GraphCanvas(QWidget):
             graphs: The maximum number of graphs to show.
             graph_px: The average height of a plot, without its title. The first plot is higher than the others.
         """
-        self.shown.limit, self._graph_px = graphs, graph_px
+        self.shown.limit = graphs
+        self._graph_px = graph_px
         self.setFixedHeight(self.lanes_px + BELOW_LINE_PX + graphs * (graph_px + GAP_PX + scaled(TITLE_PX)) + AXIS_PX)
         self.redraw()
 
@@ -203,7 +214,8 @@ class GraphCanvas(QWidget):
 
     def _gutter_px(self) -> int:
         """Return the room at the left, for the value axes, the time zone and the names of the lanes."""
-        view, measures = self.view, self._measures
+        view = self.view
+        measures = self._measures
         names = (measure_text(view.names.of(lane.node), measures.body) + 32 for lane in self.node_lanes)
         title = measure_text(axis_title(self.scale, view.times, view.present_ns), measures.axis) + NAME_GAP_PX
         words = max([title, measure_text("Leader", measures.body) + NAME_GAP_PX, *names])
@@ -218,7 +230,9 @@ class GraphCanvas(QWidget):
         """Return the width of the legends. It grows for long names, up to a limit."""
         if not self.view.has_graphs:
             return 0
-        measures, names, px = self._measures, self.view.names, self._measures.axis + 1
+        measures = self._measures
+        names = self.view.names
+        px = self._measures.axis + 1
         lines = [shown.line for shown in self.selection.graphs[LATENCY].all_lines]
         texts = {*map(names.of, ("cluster", *self.view.latest.members, *(line.name for line in lines)))}
         texts |= {f"from {names.of(node)}" for _since_s, node in self.selection.graphs[LATENCY].senders if node}
@@ -277,7 +291,8 @@ class GraphCanvas(QWidget):
         """Mark the notes and the faults of the timeline. `periods` is the result of `Timeline.periods`."""
         if (notes, periods) == (self.notes, self._periods):
             return
-        before, self._periods = (self.notes, self._unusual), periods
+        before = (self.notes, self._unusual)
+        self._periods = periods
         self.notes, self._faults, self._unusual = notes, fault_bars(periods), unusual_spans(periods)
         if (notes, self._unusual) != before:
             self.redraw()
@@ -308,7 +323,8 @@ class GraphCanvas(QWidget):
             self.redraw()
 
     def _visible_s(self, width: int, *, is_still: bool) -> SpanS:
-        at_ns, length_ns = self.pinned_ns, self.range.shown_length_s * NS
+        at_ns = self.pinned_ns
+        length_ns = self.range.shown_length_s * NS
         if at_ns is not None and self._held_ns is not None and 0 < length_ns < self._held_ns - at_ns:
             self._held_ns = at_ns + length_ns // 2
         end_ns = self._held_ns or self.view.end_ns
@@ -318,7 +334,8 @@ class GraphCanvas(QWidget):
 
     def _holds_still(self) -> bool:
         """Return whether the time axis keeps its scale: the pointer is over it, and only new values have arrived."""
-        view, keys = self.view, [graph.definition.key for graph in self.graphs]
+        view = self.view
+        keys = [graph.definition.key for graph in self.graphs]
         layout = self.width(), self._measures, self.range.length_s, keys, view.times, len(view.latest.members)
         before, self._scaled_for = self._scaled_for, (layout, self._loader.first_ns is None)
         return self._is_hovered and before == self._scaled_for
@@ -360,7 +377,8 @@ class GraphCanvas(QWidget):
         return min(known_ns, self._loader.first_ns or known_ns) / NS
 
     def _update(self, source: ClusterSource) -> None:
-        view, now_ns = self.view, self.view.end_ns
+        view = self.view
+        now_ns = self.view.end_ns
         self._drawn_ns = now_ns
         is_still = self._holds_still()
         if not is_still:
@@ -412,22 +430,23 @@ class GraphCanvas(QWidget):
         view = self.view
         stopped = "no leader" if view.latest_health.has_leader is False else "writes stopped"
         return VisibleData(
-            periods,
-            self.scale,
-            self._drawn_ns,
-            view.latest,
-            stopped if view.is_present and view.health.writes is Writes.STOPPED else "",
-            self.range.selected,
-            self._read_ns,
-            follower,
-            blind_since_ns(view.latest),
+            periods=periods,
+            scale=self.scale,
+            now_ns=self._drawn_ns,
+            state=view.latest,
+            stopped=stopped if view.is_present and view.health.writes is Writes.STOPPED else "",
+            focus_s=self.range.selected,
+            pointed_ns=self._read_ns,
+            node=follower,
+            blind_ns=blind_since_ns(view.latest),
             placeholder=graph_placeholder,
             unusual=self._unusual,
             selected_state=self._selected_state,
         )
 
     def _style_of(self, periods: Sequence[Period]) -> GraphStyle:
-        view, scale = self.view, self.scale
+        view = self.view
+        scale = self.scale
         steps = () if view.description is None else view.description.marks
         markers = [Marker(step.at_ns, f"{step.what} {step.more}".strip()) for step in steps]
         markers += (Marker(note.at_ns, note.text or "Bookmark", is_note=True) for note in self.notes)
@@ -452,7 +471,9 @@ class GraphCanvas(QWidget):
         """Draw the plots, and place their titles and tables."""
         if self.stack is None:
             return
-        graphs, lane_px, lanes_px = self.graphs, self._measures.lane, self.lanes_px + BELOW_LINE_PX
+        graphs = self.graphs
+        lane_px = self._measures.lane
+        lanes_px = self.lanes_px + BELOW_LINE_PX
         spare_px = (len(graphs) * self._graph_px - FIRST_GRAPH_PX) // max(1, len(graphs) - 1)
         others_px = (
             max(OTHER_GRAPH_PX, min(spare_px, max(MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE)))) + GAP_PX
@@ -479,14 +500,16 @@ class GraphCanvas(QWidget):
             self.updated.emit()
 
     def _fill_tables(self) -> None:
-        view, zone = self.view, clock_style(self.view.times)
+        view = self.view
+        zone = clock_style(self.view.times)
         at_ns = self._read_ns or min(self.data.now_ns, self.scale.until_ns)
         when = f"at {point_text(at_ns, zone)}"
         if count_days(zone, at_ns, self.scale.since_ns, view.end_ns) > 1:
             when = f"{day_text(at_ns, zone)}\n{when}"
         leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
         if at_ns == (self.pinned_ns or self._drawn_ns) and not view.missing:
-            when, leader = "now" if view.is_present else when, view.health.leader
+            when = "now" if view.is_present else when
+            leader = view.health.leader
         self.labels.show_values(self.drawn, when, leader)
 
     # Drawing
@@ -503,12 +526,24 @@ class GraphCanvas(QWidget):
             return
         if self.stack is None:  # the first import of pyqtgraph after an installation takes seconds
             draw_text(
-                painter, self.width() / 2, self.height() / 2, "Loading…", theme.text_tertiary, self._measures.axis
+                painter=painter,
+                x=self.width() / 2,
+                middle=self.height() / 2,
+                text="Loading…",
+                colour=theme.text_tertiary,
+                px=self._measures.axis,
             )
             return
         self._paint_lanes(painter)
         zone = axis_title(self.scale, self.view.times, self.view.present_ns)
-        draw_text(painter, 0, self.axis_area.center().y(), zone, theme.text_tertiary, self._measures.axis)
+        draw_text(
+            painter=painter,
+            x=0,
+            middle=self.axis_area.center().y(),
+            text=zone,
+            colour=theme.text_tertiary,
+            px=self._measures.axis,
+        )
         for flag in self.flags:
             flag.paint(painter, self._measures.axis)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
@@ -516,7 +551,8 @@ class GraphCanvas(QWidget):
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
 
     def _paint_lanes(self, painter: QPainter) -> None:
-        theme, measures = self.view.theme, self._measures
+        theme = self.view.theme
+        measures = self._measures
         is_past = self.data.blind_ns is not None
         # Beside another time, the star of the present leader would look like a second one.
         has_role = self.range.selected is None and self.pinned_ns is None
@@ -524,7 +560,14 @@ class GraphCanvas(QWidget):
         for number, lane in enumerate(rows, 1):
             y = number * measures.lane - BELOW_LINE_PX
             if isinstance(lane, str):
-                draw_text(painter, 0, y - BELOW_LINE_PX, lane, theme.text_secondary, measures.body)
+                draw_text(
+                    painter=painter,
+                    x=0,
+                    middle=y - BELOW_LINE_PX,
+                    text=lane,
+                    colour=theme.text_secondary,
+                    px=measures.body,
+                )
             else:
                 self.lanes.paint_name(painter, self._style, lane, y - BELOW_LINE_PX, has_role=has_role, is_past=is_past)
             with QPainterStateGuard(painter):
@@ -554,14 +597,16 @@ class GraphCanvas(QWidget):
             return self.lanes.lanes[: 2 * _MAX_NODE_LANES]
         if not self.has_node_lanes():
             return ()
-        known, nodes = {lane.node: lane for lane in self.lanes.lanes}, sorted_names(self.view.latest.nodes)
+        known = {lane.node: lane for lane in self.lanes.lanes}
+        nodes = sorted_names(self.view.latest.nodes)
         return [known.get(node) or Lane(node, MemberHealth(node), ()) for node in nodes[: 2 * _MAX_NODE_LANES]]
 
     def _show_times(self) -> None:
         if self.stack is not None:
             self.stack.box.show_times((self.pointed_ns, self.pinned_ns), self.view.theme)
             is_following = self.range.selected is None and self.view.is_present
-            pointed_ns, px = self.visible_time(self.pointed_ns), self._measures.axis
+            pointed_ns = self.visible_time(self.pointed_ns)
+            px = self._measures.axis
             self.flags = time_flags(self.view, self.scale, self.axis_area, px, pointed_ns, is_following=is_following)
             self.stack.axis.avoid([flag.place.adjusted(-4, 0, 4, 0) for flag in self.flags])
 

@@ -28,7 +28,9 @@ class DateAxis(pg.AxisItem):
     def __init__(self, box: pg.ViewBox) -> None:
         super().__init__("bottom", pen=pg.mkPen(None), maxTickLength=0)
         self.autoSIPrefix = False  # it lays out the title of the axis again with each range
-        self._times, self._now_s, self._room_px = TimeStyle.UTC, 0.0, 1.0
+        self._times = TimeStyle.UTC
+        self._now_s = 0.0
+        self._room_px = 1.0
         self._labels: dict[float, str] = {}
         self._covered: Sequence[QRectF] = ()
         self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -59,12 +61,13 @@ class DateAxis(pg.AxisItem):
 
     def avoid(self, covered: Sequence[QRectF]) -> None:
         """Leave out the labels that touch these areas of the scene."""
-        self._covered, self.picture = [self.mapRectFromScene(area) for area in covered], None
+        self._covered = [self.mapRectFromScene(area) for area in covered]
+        self.picture = None
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return one level of ticks, in seconds since the epoch."""
         room_s = (last_s - first_s) * self._room_px / max(size, self._room_px)
-        self._labels = time_ticks(first_s, last_s, room_s, self._times, self._now_s)
+        self._labels = time_ticks(start_s=first_s, end_s=last_s, room_s=room_s, zone=self._times, now_s=self._now_s)
         return [(room_s, list(self._labels))]
 
     def tickStrings(self, values: Sequence[float], _scale: float, _spacing: float) -> list[str]:
@@ -73,7 +76,8 @@ class DateAxis(pg.AxisItem):
 
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
         """Draw the labels that are not covered, and do not touch the previous one."""
-        free, taken = [], list(self._covered)
+        free = []
+        taken = list(self._covered)
         for label in labels:
             if not any(map(label[0].intersects, taken)):
                 free.append(label)

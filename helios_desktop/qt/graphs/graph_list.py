@@ -107,7 +107,8 @@ def _has_data(panel: GraphsPanel, key: str, keys: set[SeriesKey]) -> bool:
 
 def _past_text(panel: GraphsPanel) -> str:
     """Return the time of the listed values unless they are the latest, otherwise ""."""
-    until_ns, now_ns = panel.data.scale.until_ns, panel.data.now_ns
+    until_ns = panel.data.scale.until_ns
+    now_ns = panel.data.now_ns
     at_ns = panel.visible_time(panel.pinned_ns) or (until_ns if until_ns < now_ns and panel.range.selected else None)
     return "" if at_ns is None else f"Values at {row_time_text(at_ns, now_ns, clock_style(panel.view.times))}"
 
@@ -130,7 +131,8 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
 
 def offered_graphs(panel: GraphsPanel, keys: Sequence[str]) -> dict[str, str]:
     """Return the titles, by key, of those of an incident's graphs that have data and are not in view."""
-    titles, known = panel.selection.titles, series_keys(panel.data.periods)
+    titles = panel.selection.titles
+    known = series_keys(panel.data.periods)
     hidden = (key for key in panel.selection.available(keys) if not _is_in_view(panel, key))
     return {key: titles[key] for key in hidden if _has_data(panel, key, known)}
 
@@ -265,8 +267,11 @@ class GraphList(QTreeWidget):
 
     def _show_values(self) -> None:
         """Fill only the rows in view, because there can be over a hundred."""
-        panel, theme, keys = self._panel, self._panel.view.theme, series_keys(self._panel.data.periods)
-        top, count = self.verticalScrollBar().value(), self.height() // self.fontMetrics().height() + 1
+        panel = self._panel
+        theme = self._panel.view.theme
+        keys = series_keys(self._panel.data.periods)
+        top = self.verticalScrollBar().value()
+        count = self.height() // self.fontMetrics().height() + 1
         for row, item in list(self.rows.items())[top : top + count]:
             item.setForeground(_NAME, theme.text)
             if (graph := panel.selection.graphs.get(row.key)) is None:

@@ -91,7 +91,8 @@ class LegendTable(QTableWidget):
             leader: The leader at that time, if known.
             has_titles: Show the column titles. They also appear if rows do not fit, or if the lines have a sender.
         """
-        self._graph, px = placed.graph, placed.style.measures.axis + 1
+        self._graph = placed.graph
+        px = placed.style.measures.axis + 1
         self._rows = rows = placed.graph.legend_rows(leader)
         row_px = ui_font(px).pixelSize() + 5
         titles = when.splitlines()
@@ -126,14 +127,22 @@ class LegendTable(QTableWidget):
             self.scrollTo(self.model().index(highest, 0))
 
     def _show_row(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
-        graph, style, theme = placed.graph, placed.style, placed.style.theme
+        graph = placed.graph
+        style = placed.style
+        theme = placed.style.theme
         colour, stroke = placed.pen_of(row.line)
         is_hidden = graph.isolated not in (None, row.line.name)
         has_stroke = _has_strokes(style) and row.line.is_member
         room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (_STROKE_PX + 4) * has_stroke
         room -= _SCROLL_BAR_PX if self.verticalScrollBar().isVisible() else 0
         statistic = row.line.name.removeprefix(row.line.member)
-        name = fit_name(style.names, row.line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
+        name = fit_name(
+            names=style.names,
+            name=row.line.member,
+            px=px,
+            width=room - measure_text(statistic, px),
+            weight=QFont.Weight.Normal,
+        )
         values = (row.value, row.usual, row.peak)
         texts = [name + statistic, *_texts(placed, row)]
         for column, (text, value) in enumerate(zip(texts, (None, *values), strict=True)):
@@ -141,13 +150,12 @@ class LegendTable(QTableWidget):
                 self.setItem(number, column, item := QTableWidgetItem())
                 side = Qt.AlignmentFlag.AlignRight if column else Qt.AlignmentFlag.AlignLeft
                 item.setTextAlignment(side | Qt.AlignmentFlag.AlignVCenter)
-            ink = (
-                theme.text_tertiary
-                if value is None
-                else theme.warning
-                if value > graph.definition.threshold
-                else theme.text
-            )
+            if value is None:
+                ink = theme.text_tertiary
+            elif value > graph.definition.threshold:
+                ink = theme.warning
+            else:
+                ink = theme.text
             item.setText(text)
             is_link = column in (_VALUE, _PEAK) and value is not None
             item.setFlags(Qt.ItemFlag.ItemIsEnabled if is_link or self._can_isolate(row) else Qt.ItemFlag.NoItemFlags)
@@ -184,7 +192,8 @@ class LegendTable(QTableWidget):
 
 
 def _texts(placed: PlacedGraph, row: LegendRow) -> list[str]:
-    definition, missing = placed.graph.definition, "" if row.line.is_total else "\N{EN DASH}"
+    definition = placed.graph.definition
+    missing = "" if row.line.is_total else "\N{EN DASH}"
     value, peak = (missing if number is None else definition.value_text(number) for number in (row.value, row.peak))
     return [
         "leader" if row.is_leader else value or "\N{EN DASH}",

@@ -123,7 +123,8 @@ class GraphsPanel(GraphCanvas):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Arrows move the selected time, and with Shift the range; plus and minus zoom, and 0 resets."""
-        view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
+        view = (self.scale.since_ns / NS, self.scale.until_ns / NS)
+        key = event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
         if key in (Qt.Key.Key_0, Qt.Key.Key_Home):
             self.view.navigator.reset_zoom()
@@ -160,7 +161,8 @@ class GraphsPanel(GraphCanvas):
         return "\n".join(words)
 
     def _role_row(self, at_ns: int, lane: int) -> Row | None:
-        source, (is_lane, node) = self.view.source, self._lane_at(lane)
+        source = self.view.source
+        (is_lane, node) = self._lane_at(lane)
         start_ns = self.lanes.start_ns(node, at_ns) if is_lane else None
         if source is None or start_ns is None:
             return None

@@ -18,7 +18,9 @@ def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: s
         table: The graph's `LegendTable`. It is left out if it is hidden.
         caption: The line below the time axis.
     """
-    stack, style, data = GraphStack(None), shown.style, shown.graph.data
+    stack = GraphStack(None)
+    style = shown.style
+    data = shown.graph.data
     stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
     size = QSize(round(shown.area.right()), round(shown.area.height()) + title.height() + GAP_PX + AXIS_PX)
     (area,) = stack.arrange(size, round(shown.area.left()), 0, 1, 0)
@@ -31,7 +33,14 @@ def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: s
     with QPainter(picture) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
         title.render(painter, QPoint(), QRegion(), QWidget.RenderFlag.DrawChildren)
-        draw_text(painter, 0, size.height() + AXIS_PX / 2, caption, style.theme.text_secondary, style.measures.body)
+        draw_text(
+            painter=painter,
+            x=0,
+            middle=size.height() + AXIS_PX / 2,
+            text=caption,
+            colour=style.theme.text_secondary,
+            px=style.measures.body,
+        )
         if not table.isHidden():
             at = table.pos() + QPoint(0, round(area.top() - shown.area.top()))
             table.render(painter, at, QRegion(), QWidget.RenderFlag.DrawChildren)

@@ -88,7 +88,9 @@ class PlacedGraph:
     """
 
     def __init__(self, graph: GraphRow, area: QRectF, style: GraphStyle) -> None:
-        self.graph, self.area, self.style = graph, area, style
+        self.graph = graph
+        self.area = area
+        self.style = style
 
     def pen_of(self, line: GraphLine, node: str | None = None) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line, or of the part that `node` has measured."""
@@ -100,7 +102,12 @@ class PlacedGraph:
         member = self.style.colours.get(node)
         colour = QColor(theme.text) if member is None else self.style.colour_of(node)
         colour.setAlphaF(0.6 if line.is_faint else 1)
-        stroke = member.stroke if member and line.is_member else "dashed" if line.is_faint else "solid"
+        if member and line.is_member:
+            stroke = member.stroke
+        elif line.is_faint:
+            stroke = "dashed"
+        else:
+            stroke = "solid"
         return colour, _PEN_STYLES[stroke]
 
     def ticks(self) -> list[tuple[float, str]]:

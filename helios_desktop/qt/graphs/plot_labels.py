@@ -45,9 +45,12 @@ class PlotLabels(QObject):
 
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)
-        self._view, self._selection, self._canvas = view, selection, canvas
+        self._view = view
+        self._selection = selection
+        self._canvas = canvas
         self.tables: list[LegendTable] = []
-        self.rpc_menu, self.statistic_menu = GraphMenu("Kind of RPC"), GraphMenu("Statistic")
+        self.rpc_menu = GraphMenu("Kind of RPC")
+        self.statistic_menu = GraphMenu("Statistic")
         self._titles = {LATENCY: GraphTitle(view, canvas, self.rpc_menu, self.statistic_menu)}
         for menu in (self.rpc_menu, self.statistic_menu):
             menu.activated.connect(self._read_menus)
@@ -63,7 +66,9 @@ class PlotLabels(QObject):
 
     def place(self, drawn: Sequence[PlacedGraph]) -> None:
         """Put a title above each graph in `drawn`, create missing legends, and hide unused titles and legends."""
-        selection, titles, height = self._selection, [self.title_of(placed.graph) for placed in drawn], scaled(TITLE_PX)
+        selection = self._selection
+        titles = [self.title_of(placed.graph) for placed in drawn]
+        height = scaled(TITLE_PX)
         self.rpc_menu.show_choices(list(selection.latencies), selection.rpc)
         self.statistic_menu.show_choices(selection.latencies.get(selection.rpc, []), selection.statistic)
         for title, placed in zip(titles, drawn, strict=True):
@@ -89,7 +94,8 @@ class PlotLabels(QObject):
             leader: The node ID of the leader at that time; None if there was no leader, or it is unknown.
         """
         for placed, table in zip(drawn, self.tables, strict=False):
-            graph, area = placed.graph, placed.area.toRect()
+            graph = placed.graph
+            area = placed.area.toRect()
             self.title_of(graph).show_graph(graph)
             if not graph.lines or (graph.is_off and self._view.is_present):
                 table.hide()

@@ -35,7 +35,8 @@ class SampleLoader:
 
     def __init__(self, tasks: Tasks, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._reading, self._reading_start = LatestTask(tasks), LatestTask(tasks)
+        self._reading = LatestTask(tasks)
+        self._reading_start = LatestTask(tasks)
         self._path: Path | None = None
         self._range = (0, 0)
         self.periods: Sequence[Period] = ()
@@ -86,7 +87,9 @@ class SampleLoader:
 
     def _clear(self) -> None:
         self._reading.cancel()
-        self._range, self.periods, self.is_loading = (0, 0), (), False
+        self._range = (0, 0)
+        self.periods = ()
+        self.is_loading = False
 
     def _load(self, since_ns: int, until_ns: int, end_ns: int = _NO_END) -> None:
         """Load this time range, unless it is known or being loaded.

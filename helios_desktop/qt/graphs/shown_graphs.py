@@ -30,7 +30,9 @@ class ShownGraphs(QObject):
 
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)
-        self._view, self._selection, self._canvas = view, selection, canvas
+        self._view = view
+        self._selection = selection
+        self._canvas = canvas
         self.limit = 2
 
     @property
@@ -53,7 +55,8 @@ class ShownGraphs(QObject):
         just added. A limit of 1 keeps only the first graph. If the enlarged graph is among the kept graphs, it is
         returned alone.
         """
-        wanted, most = self.wanted, self.limit
+        wanted = self.wanted
+        most = self.limit
         fitting = [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]
         return [graph for graph in fitting if graph.definition.key == self._view.viewpoint.enlarged] or fitting
 

@@ -40,7 +40,8 @@ class GraphStack(pg.GraphicsLayoutWidget):
         self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
         self.box: Any = TimeBox()
         self.scene().addItem(self.box)
-        self.axis, self.plots = DateAxis(self.box), list[Plot]()
+        self.axis = DateAxis(self.box)
+        self.plots = list[Plot]()
 
     def arrange(self, size: QSize, gutter: int, lanes_px: int, count: int, others_px: int) -> list[QRectF]:
         """Resize and show the stack, and return the area of each plot from top to bottom.

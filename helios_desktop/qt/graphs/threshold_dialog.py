@@ -27,7 +27,8 @@ class ThresholdDialog(ModalDialog):
         self.value.setMaximum(MAX_THRESHOLD)
         self.value.setValue(graph.threshold if math.isfinite(graph.threshold) else 0)
         self.value.selectAll()
-        form, unit = make_form(), graph.quantity.unit
+        form = make_form()
+        unit = graph.quantity.unit
         add_row(form, f"Value ({unit})" if unit else "Value", self.value)
         self.body.addLayout(form)
         self.body.addWidget(

@@ -91,6 +91,7 @@ class TimeBox(pg.ViewBox):
             shift_s = -steps * (end_s - start_s) / 10
             self.selected.emit(start_s + shift_s, end_s + shift_s)
         elif steps:
-            at_s, factor = self.place(event.scenePos())[0] / NS, 0.8**steps
+            at_s = self.place(event.scenePos())[0] / NS
+            factor = 0.8**steps
             self.selected.emit(at_s - (at_s - start_s) * factor, at_s + (end_s - at_s) * factor)
         event.accept()

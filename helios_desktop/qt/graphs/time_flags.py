@@ -54,7 +54,8 @@ def time_flags(
         pointed_ns: The time under the pointer, if any.
         is_following: The range ends at the present. Otherwise the present gets no label.
     """
-    theme, flags = view.theme, list[TimeFlag]()
+    theme = view.theme
+    flags = list[TimeFlag]()
 
     def add(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> None:
         width = measure_text(text, px) + padding

@@ -58,7 +58,9 @@ class VisibleRange(QObject):
 
     def __init__(self, view: ViewContext, settings: QSettings, first_s: Callable[[], float]) -> None:
         super().__init__()
-        self._view, self._settings, self._first_s = view, settings, first_s
+        self._view = view
+        self._settings = settings
+        self._first_s = first_s
         length_s = settings.value(_SETTING, DEFAULT_LENGTH_S, int)
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
         self._is_chosen = False
@@ -115,7 +117,8 @@ class VisibleRange(QObject):
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds, or `EVERYTHING`, and store the length for the next start."""
         self._settings.setValue(_SETTING, length_s)
-        self._is_chosen, self._opens_whole = True, False
+        self._is_chosen = True
+        self._opens_whole = False
         self._show_length(length_s)
 
     def show_everything(self) -> None:
@@ -144,7 +147,8 @@ class VisibleRange(QObject):
         """
         if self.selected is not None:
             return self.selected
-        end_s, length_s = now_ns / NS, self.shown_length_s
+        end_s = now_ns / NS
+        length_s = self.shown_length_s
         if length_s != EVERYTHING:
             step_s = length_s / columns
             end_s = math.ceil(end_s / step_s) * step_s
@@ -211,7 +215,8 @@ class RangeMenu(QMenu):
 
     def __init__(self, button: ToolButton, time_range: VisibleRange, ask: Callable[[], None]) -> None:
         super().__init__(button)
-        self._button, self._range = button, time_range
+        self._button = button
+        self._range = time_range
         for length_s in LENGTHS_S:
             action = self.addAction(length_text(length_s), partial(time_range.follow, length_s))
             action.setCheckable(True)
@@ -256,7 +261,9 @@ class RangeDialog(ModalDialog):
     def __init__(self, parent: QWidget, time_range: VisibleRange, view: SpanS, known: SpanS, times: TimeStyle) -> None:
         super().__init__("Time range", parent, NARROW)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        self._range, self._known, self._times = time_range, known, clock_style(times)
+        self._range = time_range
+        self._known = known
+        self._times = clock_style(times)
         ends_ns = [round(at_s * NS) for at_s in view]
         self.start, self.end = (QLineEdit(date_time_text(at_ns, self._times)) for at_ns in ends_ns)
         self.problem = make_note(kind="problem")
@@ -279,7 +286,8 @@ class RangeDialog(ModalDialog):
             self._show_problem("The end must be after the start.")
             return
         first_s, last_s = self._range.limits
-        start_s, end_s = max(first_s, start_ns / NS), min(last_s, end_ns / NS)
+        start_s = max(first_s, start_ns / NS)
+        end_s = min(last_s, end_ns / NS)
         if start_s >= end_s:
             first, last = (date_time_text(round(at_s * NS), self._times) for at_s in self._known)
             self._show_problem(f"There is no data in this range. Choose a time from {first} to {last}.")

@@ -49,7 +49,9 @@ class GraphTitle(QWidget):
         super().__init__(parent)
         self._view = view
         self._topics: list[Topic] = []
-        self._name, self._value, self.caption = make_label(kind="heading"), make_label(), ElidedLabel("faint")
+        self._name = make_label(kind="heading")
+        self._value = make_label()
+        self.caption = ElidedLabel("faint")
         self.turn_on = QPushButton("Turn on")
         self.turn_on.setProperty("kind", "graph")
         self.turn_on.clicked.connect(lambda: view.subscribe(self._topics))
@@ -60,7 +62,8 @@ class GraphTitle(QWidget):
 
     def show_graph(self, graph: GraphRow) -> None:
         """Show the name, the current `reading` and the caption of `graph`. Call it whenever the reading changes."""
-        definition, reading = graph.definition, graph.reading
+        definition = graph.definition
+        reading = graph.reading
         is_latency = definition.key == LATENCY  # its menus and its table say more
         has_reading = reading.is_old or not is_latency
         show_text(self._name, "Latency" if is_latency else definition.title)
@@ -79,7 +82,9 @@ class GraphTitle(QWidget):
     def _remarks(self, graph: GraphRow) -> Iterator[str]:
         definition = graph.definition
         if definition.topic is not None and graph.off:
-            name, gap, style = SUBSCRIPTIONS[definition.topic].name, graph.off[-1], clock_style(self._view.times)
+            name = SUBSCRIPTIONS[definition.topic].name
+            gap = graph.off[-1]
+            style = clock_style(self._view.times)
             since = time_text(gap.since_ns, style)
             if gap.until_ns is None:
                 yield f"You turned off {name} at {since}."

@@ -51,7 +51,8 @@ def draw_connectivity(
                 pen.setDashPattern([4.0, 4.0])
             painter.setPen(pen)
             painter.drawLine(positions[link.first], positions[link.second])
-        names, metrics = short_names(nodes), painter.fontMetrics()
+        names = short_names(nodes)
+        metrics = painter.fontMetrics()
         for node, place in positions.items():
             name = names.fit(node, lambda text: metrics.horizontalAdvance(text) <= _NAME_PX)
             _draw_node(painter, name, members[node], place, theme)

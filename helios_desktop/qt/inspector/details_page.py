@@ -266,7 +266,9 @@ class DetailsText(QTextBrowser):
 
     def _mark(self, *, scrolls: bool) -> None:
         """Highlight only the last line that matches. A message can repeat a key, and each change costs a layout."""
-        block, keys, found = self.document().begin(), list[str](), None
+        block = self.document().begin()
+        keys = list[str]()
+        found = None
         while self.marked and block.isValid():
             line = block.text()
             keys[(len(line) - len(line.lstrip())) // 2 :] = [line.partition('": ')[0].lstrip(' "')]
@@ -288,7 +290,8 @@ class DetailsText(QTextBrowser):
             subject: Identifies what the page is about, such as a node ID. With the same subject as before, the scroll
                 position is kept, and the call is ignored while the user has selected text.
         """
-        theme, px = self._view.theme, measures_for(self.window().width()).body
+        theme = self._view.theme
+        px = measures_for(self.window().width()).body
         # The document keeps each picture by its name, also if the theme changes.
         body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
         body = f"<style>{page_style(theme, px)}</style>{body}"
@@ -338,7 +341,9 @@ class DetailsText(QTextBrowser):
 
     def _draw_icon(self, name: str) -> QImage:
         """Return a symbol, or a number in a circle."""
-        theme, ratio, box = self._view.theme, self.devicePixelRatioF(), QRectF(0, 0, _ICON_PX, _ICON_PX)
+        theme = self._view.theme
+        ratio = self.devicePixelRatioF()
+        box = QRectF(0, 0, _ICON_PX, _ICON_PX)
         image = QImage(box.size().toSize() * ratio, QImage.Format.Format_ARGB32_Premultiplied)
         image.setDevicePixelRatio(ratio)
         image.fill(Qt.GlobalColor.transparent)

@@ -95,7 +95,8 @@ class EventDetails(DetailsPage):
     ) -> None:
         super().__init__(view, "Event")
         self._tasks = tasks
-        self._find_older, self._incidents = find_older, incidents
+        self._find_older = find_older
+        self._incidents = incidents
         self._message: Observation | None = None
         self._derivation = ""
         self._event: Event | None = None
@@ -120,13 +121,19 @@ class EventDetails(DetailsPage):
 
     def _follow_row(self, before: Viewpoint) -> None:
         """Start to read what belongs to the selected row: the related events, or the message of a sample."""
-        now, source, number = self._view.viewpoint, self._view.source, self._number
+        now = self._view.viewpoint
+        source = self._view.source
+        number = self._number
         if (now.row, now.origin) == (before.row, before.origin):
             return
         if self._loading is not None:
             self._tasks.cancel(self._loading)
-        self._recorded_related, self._loading, self._derivation = (), None, ""
-        self.subject, self.opened, self.text.marked = now.row.key if now.row else "", "", []
+        self._recorded_related = ()
+        self._loading = None
+        self._derivation = ""
+        self.subject = now.row.key if now.row else ""
+        self.opened = ""
+        self.text.marked = []
         self._message = now.origin if isinstance(now.origin, Observation) else None
         self._event = None if number is None else self._from_memory() or self._find_older(number)
         if source is not None and now.row is not None and isinstance(now.origin, SeriesKey):
@@ -138,7 +145,8 @@ class EventDetails(DetailsPage):
         self.redraw()
 
     async def _load_message(self, source: ClusterSource, row: Row, key: SeriesKey) -> None:
-        message, derivation = None, ""
+        message = None
+        derivation = ""
         if (path := source.recording_path) is None:
             near = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
             seen = {source.log[number].observation for number in source.log.select(near, source.log.first)}
@@ -150,7 +158,9 @@ class EventDetails(DetailsPage):
                 if message is not None or source.now_ns() - row.at_ns > AROUND_NS:
                     break
                 await asyncio.sleep(_RETRY_S)
-        self._message, self._derivation, self._loading = message, derivation, None
+        self._message = message
+        self._derivation = derivation
+        self._loading = None
         self.subject, self.text.marked = f"{row.key} message", _path_of(key)
         self.redraw()
         if message is not None:
@@ -162,7 +172,8 @@ class EventDetails(DetailsPage):
         return self.message(_OWN_MESSAGE, as_quoted(message, self._view.latest.names_by_id).text, is_open=True)[1]
 
     def _origin_text(self) -> str:
-        view, message = self._view, None if self._event is None else self._event.observation
+        view = self._view
+        message = None if self._event is None else self._event.observation
         if view.viewpoint.origin is not None:
             message = self._message
         elif message is not None and message.kind not in _MESSAGES:
@@ -193,7 +204,8 @@ class EventDetails(DetailsPage):
         if (row := self.row) is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
-        view, rest = self._view, (self._derivation or row.rest).rstrip(".")
+        view = self._view
+        rest = (self._derivation or row.rest).rstrip(".")
         self.title = row.subject.rstrip(",.:;")
         name = next((member for member in view.latest.members if rest.startswith(member)), "")
         at = date_time_text(row.at_ns, clock_style(view.times), digits=3, with_zone=True)
@@ -237,12 +249,14 @@ class EventDetails(DetailsPage):
 
     def _advice(self, event: Event) -> list[Step]:
         """Return what to do about an incident that is still open."""
-        view, key = self._view, event.body.key if isinstance(event.body, Incident) else None
+        view = self._view
+        key = event.body.key if isinstance(event.body, Incident) else None
         latest = next((incident for incident in view.navigator.open_incidents if incident.key == key), None)
         return [] if latest is None else advice.steps(latest, view.latest, self.clock_text)
 
     def _related(self, event: Event) -> str:
-        found, monitor = self._recorded_related, self._view.live
+        found = self._recorded_related
+        monitor = self._view.live
         if monitor is not None and self._number is not None and self._from_memory() is not None:
             is_recent = monitor.now_ns() - event.at_ns <= AROUND_NS
             found = related_events(monitor.log, self._number) if is_recent or not found else found
@@ -269,9 +283,15 @@ class EventDetails(DetailsPage):
             who = node_name_of(observation.observer, view.latest)
             at = time_text(observation.received_ns, view.times)
             log_line = observation.text if is_line else ""
-            found.append(DetailLine(who, evidence_text(observation), log_line, at, link, below))
+            found.append(
+                DetailLine(
+                    label=who, emphasis=evidence_text(observation), text=log_line, right=at, link=link, below=below
+                )
+            )
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
-        found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
+        found.append(
+            DetailLine(label="JSON", emphasis="The event as in exports", text="", right="", link=link, below=below)
+        )
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]
 
     def _facts(self, event: Event) -> str:

@@ -66,11 +66,13 @@ class IncidentDetails(DetailsPage):
 
     def make_body(self) -> str:
         """Return the incident's impact, timeline, evidence and advice as HTML; without an incident, the health."""
-        view, description = self._view, self._view.description
+        view = self._view
+        description = self._view.description
         self.text.setAccessibleDescription("")
         subject = "" if description is None else str(description.incident.key)
         if subject != self.subject:
-            self.subject, self.opened = subject, ""
+            self.subject = subject
+            self.opened = ""
         if description is None:
             return self._present()
         short = view.names.shorten
@@ -114,7 +116,8 @@ class IncidentDetails(DetailsPage):
         if view.missing:
             self.title = view.missing
             return ""
-        level, verb = view.health.level, "is" if view.is_present else "was"
+        level = view.health.level
+        verb = "is" if view.is_present else "was"
         self.title = f"Why the {'health' if level is Health.UNKNOWN else 'cluster'} {verb} {level.value}"
         advice = [] if level is Health.HEALTHY or not view.is_present else cluster_steps(view.state, self.clock_text)
         return "".join(
@@ -142,7 +145,16 @@ class IncidentDetails(DetailsPage):
             # What is kept of a log line is not its original text.
             raw = None if line.quote else line.message
             link, below = ("", "") if raw is None else self.message(f"{number}", raw.text)
-            yield cited(short(line.what), short(line.more), short(line.source), link, line.quote) + below
+            yield (
+                cited(
+                    emphasis=short(line.what),
+                    text=short(line.more),
+                    source=short(line.source),
+                    link=link,
+                    quote=line.quote,
+                )
+                + below
+            )
 
     def _blind_spot(self) -> str:
         text = self._view.names.shorten(self._view.health.blind_spot)
@@ -163,7 +175,8 @@ class IncidentDetails(DetailsPage):
         return section("Open incidents" if description is None else "Other open incidents", lines(found))
 
     def _open_link(self, link: str) -> None:
-        (kind, _colon, name), incidents = link.partition(":"), self._view.state.open_incidents
+        (kind, _colon, name) = link.partition(":")
+        incidents = self._view.state.open_incidents
         if kind == "graph":
             self.graph_chosen.emit(name)
         elif int(name) < len(incidents):
@@ -178,7 +191,8 @@ class IncidentDetails(DetailsPage):
         state = view.state if is_open else self._state_during(description)
         if state is None or not _has_failed_link(state):
             return ""  # the links that work would say that all is well
-        width, links = max(200, self.text.viewport().width() - 2 * MARGIN), peer_links(state)
+        width = max(200, self.text.viewport().width() - 2 * MARGIN)
+        links = peer_links(state)
         image = draw_connectivity(links, state.health, view.theme, width, self.devicePixelRatioF())
         if image is None:
             return ""
@@ -186,7 +200,8 @@ class IncidentDetails(DetailsPage):
         if image != self._picture:
             # Under another name, so that the text is laid out again.
             self._picture, self._picture_number = image, self._picture_number + 1
-        name, size = f"connectivity{self._picture_number}", image.deviceIndependentSize().toSize()
+        name = f"connectivity{self._picture_number}"
+        size = image.deviceIndependentSize().toSize()
         self.text.images = {name: image}
         return section(
             "Connectivity" if is_open else f"Connectivity at {time_text(state.now_ns, clock_style(view.times))}",
@@ -200,7 +215,8 @@ class IncidentDetails(DetailsPage):
             None if source is None or source.recording_path is None else (source.recording_path, description.span_ns)
         )
         if wanted != self._loaded:
-            self._loaded, self._during = wanted, None
+            self._loaded = wanted
+            self._during = None
             self._loading.cancel()
             if wanted is not None:
                 self._loading.start(self._load(*wanted))

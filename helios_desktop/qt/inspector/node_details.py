@@ -86,12 +86,15 @@ class NodeDetails(DetailsPage):
         if before.node == self._view.node:
             return
         self._test.cancel()
-        self._results, self.opened = [], ""
+        self._results = []
+        self.opened = ""
         self.redraw()
 
     def make_body(self) -> str:
         """Return the state, advice, metrics and history of `view.node` as HTML. Also update `title` and the buttons."""
-        view, state, now_ns = self._view, self._view.state, self._view.now_ns
+        view = self._view
+        state = self._view.state
+        now_ns = self._view.now_ns
         self.subject = view.node or ""
         self.title = view.names.of(self.subject)
         node = state.nodes.get(self.subject)
@@ -145,7 +148,9 @@ class NodeDetails(DetailsPage):
 
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
         """Yield what each node reports about this one."""
-        view, state, now_ns = self._view, self._view.state, self._view.now_ns
+        view = self._view
+        state = self._view.state
+        now_ns = self._view.now_ns
         gateways = observers_by_node(state.observers.values(), connected_only=True)
         for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, name_order(item[0]))):
             if name == node.id:
@@ -211,12 +216,14 @@ class NodeDetails(DetailsPage):
         return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
 
     def _copy_addresses(self) -> None:
-        gateway, node = self._address(), self._view.state.nodes.get(self.subject)
+        gateway = self._address()
+        node = self._view.state.nodes.get(self.subject)
         found = ("" if gateway is None else str(gateway), "" if node is None else node.address)
         copy_to_clipboard(plain_numbers("\n".join(filter(None, found))))
 
     def _start_test(self) -> None:
-        source, address = self._view.source, self._address()
+        source = self._view.source
+        address = self._address()
         if source is not None and address is not None and not self._test.is_running:
             self._results = []
             self._test.start(self._run_test(source.config, address))
@@ -230,7 +237,8 @@ class NodeDetails(DetailsPage):
 
     def _comparison(self, node: NodeState) -> str:
         """Compare the node with the leader. Values of an old report are dimmed, and the heading says how old."""
-        view, state = self._view, self._view.state
+        view = self._view
+        state = self._view.state
         nodes = [node]
         leader = state.nodes.get(view.health.leader or "")
         if leader is not None and leader is not node:
@@ -248,7 +256,8 @@ class NodeDetails(DetailsPage):
         return f"  {age_text(self._view.now_ns - node.reported_ns)} ago"
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
-        members, role_word = self._view.health.members, self._view.state.role_word
+        members = self._view.health.members
+        role_word = self._view.state.role_word
 
         def unless_off(topic: Topic, text: Callable[[NodeState], str]) -> Callable[[NodeState], str]:
             return text if off_since_ns(self._view.state, topic) is None else lambda _node: TURNED_OFF

@@ -190,7 +190,8 @@ class NotesController:
                 self._asking = None
 
     async def _bookmark(self, number: int | None, span: tuple[int, int | None] | None) -> None:
-        source, path = self._view.source, self._path
+        source = self._view.source
+        path = self._path
         if source is None or path is None:
             self._show_error(_NOT_RECORDED)
             return
@@ -201,7 +202,9 @@ class NotesController:
             if found is None:
                 number = None
             else:
-                at_ns, until_ns, summary_text = found[0], None, found[1]
+                at_ns = found[0]
+                until_ns = None
+                summary_text = found[1]
 
         async def save(text: str) -> None:
             await self._save(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))

@@ -39,7 +39,9 @@ class NotesModel(QStandardItemModel):
         if (list(notes), summaries, style) == (self.rows, self._summaries, self._style):
             return
         self.setRowCount(0)
-        self.rows, self._summaries, self._style = list(notes), summaries, style
+        self.rows = list(notes)
+        self._summaries = summaries
+        self._style = style
         self.horizontalHeaderItem(0).setText(f"Time {zone_label(style, notes[0].at_ns)}" if notes else "Time")
         for note in notes:
             texts = note.text.replace("\n", " ⏎ ") or "(bookmark)", note_about(note, summaries, style)

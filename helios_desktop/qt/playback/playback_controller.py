@@ -62,28 +62,34 @@ class PlaybackController:
         show_error: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
-        self._host, self._window, self._tasks, self._view, self._graphs = host, window, tasks, view, graphs
+        self._host = host
+        self._window = window
+        self._tasks = tasks
+        self._view = view
+        self._graphs = graphs
         self._show_error = show_error
-        self._is_opening, self._last_folder, self._saved = False, "", saved
+        self._is_opening = False
+        self._last_folder = ""
+        self._saved = saved
         self.notes_controller = NotesController(window, tasks, view, show_error=show_error, go=self.go_to_note)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for recordings and bookmarks."""
         return (
             Action(
-                "recording.open",
-                "&Open a recording…",
-                self.open,
-                MenuSection.RECORDINGS,
-                "Ctrl+O",
+                id="recording.open",
+                title="&Open a recording…",
+                run=self.open,
+                place=MenuSection.RECORDINGS,
+                keys="Ctrl+O",
                 synonyms="replay load history",
             ),
             Action(
-                "recording.save",
-                "Sa&ve a recording…",
-                partial(self._ask_to_save, RECORDING),
-                MenuSection.RECORDINGS,
-                "Ctrl+S",
+                id="recording.save",
+                title="Sa&ve a recording…",
+                run=partial(self._ask_to_save, RECORDING),
+                place=MenuSection.RECORDINGS,
+                keys="Ctrl+S",
                 needs=needs_history,
                 synonyms="export",
             ),
@@ -96,20 +102,20 @@ class PlaybackController:
                 synonyms="postmortem html export",
             ),
             Action(
-                "notes.bookmark",
-                "&Bookmark this…",
-                self._bookmark,
-                MenuSection.NOTES,
-                "Ctrl+B",
+                id="notes.bookmark",
+                title="&Bookmark this…",
+                run=self._bookmark,
+                place=MenuSection.NOTES,
+                keys="Ctrl+B",
                 needs=needs_data,
                 synonyms="note annotate mark",
             ),
             Action(
-                "notes.list",
-                "Book&marks and notes…",
-                self.notes_controller.show_list,
-                MenuSection.NOTES,
-                "Ctrl+Shift+B",
+                id="notes.list",
+                title="Book&marks and notes…",
+                run=self.notes_controller.show_list,
+                place=MenuSection.NOTES,
+                keys="Ctrl+Shift+B",
                 needs=needs_history,
             ),
         )
@@ -163,7 +169,8 @@ class PlaybackController:
         return self._graphs.visible_ns() if is_selected else None
 
     def _ask_to_save(self, kind: FileKind) -> None:
-        view, source = self._view, self._view.source
+        view = self._view
+        source = self._view.source
         if source is None or source.recording_path is None:
             self._show_error("Nothing to save: nothing is recorded for this cluster.")
             return

@@ -55,11 +55,11 @@ class SettingsController(QObject):
         """Return the action that opens the dialog."""
         return (
             Action(
-                "settings.show",
-                "Se&ttings…",
-                self.show_settings,
-                MenuSection.PROGRAM,
-                "Ctrl+,",
+                id="settings.show",
+                title="Se&ttings…",
+                run=self.show_settings,
+                place=MenuSection.PROGRAM,
+                keys="Ctrl+,",
                 synonyms="preferences options configuration retention webhook quiet hours sound tray",
             ),
         )

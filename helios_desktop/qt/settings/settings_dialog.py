@@ -46,7 +46,8 @@ class SettingRow(QWidget):
         self.setting = setting
         self._put = put
         self.control = control_for(setting, self._change, names)
-        self.title, self.about = make_label(setting.title), make_note(setting.about)
+        self.title = make_label(setting.title)
+        self.about = make_note(setting.about)
         self.back = make_button(_reset_text(setting), lambda: self._change(setting.default))
         self.error = make_note(kind="problem")
         self._value: Any = setting.default
@@ -81,7 +82,8 @@ class SettingRow(QWidget):
         self.setLayout(vbox(make_rule(), line))
 
     def _control_and_unit(self) -> QBoxLayout:
-        row, widget = hbox(), self.control.widget
+        row = hbox()
+        widget = self.control.widget
         row.addWidget(widget, 0, Qt.AlignmentFlag.AlignTop)
         if self.setting.unit or isinstance(widget, Switch):
             unit = make_label(self.setting.unit, kind="dim")

@@ -164,7 +164,8 @@ def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Ca
 
 
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
-    node, role = state.nodes[member.id], member.role
+    node = state.nodes[member.id]
+    role = member.role
     if member.is_lost:
         word = member.lost_text
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
@@ -180,14 +181,25 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
     parts: tuple[str, ...] = ()
     if node.lag is None and state.reports_replication and node.id not in observers_by_node(state.observers.values()):
-        values, parts = (), _parts("Not monitored", node.address)
+        values = ()
+        parts = _parts("Not monitored", node.address)
     age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
     if is_past:
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Card(node.id, symbol, was, age, values, parts, is_past=True, role=role)
+        return Card(
+            node=node.id, symbol=symbol, state=was, note=age, values=values, cause_parts=parts, is_past=True, role=role
+        )
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
     word = state.role_word(member)
-    return Card(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, parts, role=role)
+    return Card(
+        node=node.id,
+        symbol=ROLE_SYMBOLS[role],
+        state=word,
+        note=f"last status {age}" if age else since,
+        values=values,
+        cause_parts=parts,
+        role=role,
+    )
 
 
 def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[CardValue]:
@@ -235,7 +247,8 @@ def uptime_value(node: NodeState, state: ClusterState, now_ns: EpochNs, *, is_ol
         is_old: The node's reports are stale. It may be dead, so it has no uptime.
     """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
-    reported, member = observer.report.uptime, state.health.members.get(node.id) or MemberHealth(node.id)
+    reported = observer.report.uptime
+    member = state.health.members.get(node.id) or MemberHealth(node.id)
     # `node.uptime_ns` can still be from the report before, and would not fit `reported.at_ns`.
     uptime_ns = None if reported is None or node.uptime_ns is None else reported.value.current_ns
     if is_old or reported is None or uptime_ns is None or member.is_stopped or is_reported_stopped(observer):

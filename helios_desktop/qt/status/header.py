@@ -135,12 +135,14 @@ class Header(QFrame):
 
     def refresh(self) -> None:
         """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
-        view, source = self._view, self._view.source
+        view = self._view
+        source = self._view.source
         if source is None:
             for button in self._demo_buttons:
                 button.hide()
             return
-        health, now_ns = view.health, source.now_ns()
+        health = view.health
+        now_ns = source.now_ns()
         problem = self._problems.update(active_observers(source.state), now_ns)
         headline = headline_of(source.state, view.latest_health, problem, now_ns, view.times)
         if source.state.is_disconnected:
@@ -191,11 +193,13 @@ class Header(QFrame):
         )
         text = f"{self.headline.text}. {self.headline.sentence} {self.headline.warning}".rstrip()
         if state != self._announced and text != self._announcement:
-            self._announced, self._announcement = state, text
+            self._announced = state
+            self._announcement = text
             announce(self, text)
 
     def _show_bar(self) -> None:
-        view, source = self._view, self._view.source
+        view = self._view
+        source = self._view.source
         if source is None:
             return
         show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
@@ -227,7 +231,8 @@ class Header(QFrame):
     @property
     def _step(self) -> tuple[str, Callable[[], None]]:
         """The text of the button `pause`, and what it does."""
-        view, navigator = self._view, self._view.navigator
+        view = self._view
+        navigator = self._view.navigator
         if navigator.selected is not None:
             return "Go live" if view.live else "Show all", navigator.go_back
         if view.viewpoint.zoom_s is not None:
@@ -235,7 +240,9 @@ class Header(QFrame):
         return ("Pause", navigator.pause) if view.live else (view.wording.close, navigator.close)
 
     def _show_time(self, *, is_wide: bool) -> None:
-        view, at_ns, step = self._view, self._view.navigator.selected_ns, self._step[0]
+        view = self._view
+        at_ns = self._view.navigator.selected_ns
+        step = self._step[0]
         zone = clock_style(view.times)
         has_day = is_wide and at_ns is not None and count_days(zone, at_ns, view.present_ns) > 1
         at = "" if at_ns is None else point_text(at_ns, zone, with_day=has_day)
@@ -250,12 +257,15 @@ class Header(QFrame):
         show_kind(self.pause, "" if view.is_present else "primary")
 
     def _show_present(self) -> None:
-        view, live, health = self._view, self._view.live, self._view.latest_health
+        view = self._view
+        live = self._view.live
+        health = self._view.latest_health
         if live is None:
             self.live.hide()
             return
         if view.is_present:
-            connections, unread = connection_summary(live.state, live.now_ns()), live.state.not_understood_text
+            connections = connection_summary(live.state, live.now_ns())
+            unread = live.state.not_understood_text
             text = "  ·  ".join(filter(None, (connections.live_text or connections.text, unread)))
             show_health(self.live, Health.HEALTHY)
             self.live.show_parts(text, "dot" if connections.level is Health.HEALTHY else "dot_outline")
@@ -303,7 +313,8 @@ class Header(QFrame):
         controls = self.live, self.range, self.pause, self.search, self.subscriptions
         margins = MARGIN - PADDING, 0, MARGIN - PADDING, 0
         self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
-        below, actions = QWidget(), (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
+        below = QWidget()
+        actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
         self._lower = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
         below.setLayout(self._lower)
         self.setLayout(vbox(self._bar, below))
@@ -335,7 +346,9 @@ def headline_of(
         now_ns: The time up to which the duration is counted.
         times: The time format.
     """
-    text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
+    text = health.headline
+    sentence = health.detail
+    since_ns = headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:
         text, sentence, since_ns = _about_connections(state, health, problem, now_ns)
     if health.level is Health.UNKNOWN and shown_level(state, health) is Health.CRITICAL:

@@ -67,7 +67,9 @@ class NodeCards(QWidget):
             self._contents = self._read_cards()
         cards = self._contents
         show_dimmed(self, is_dimmed=view.is_loading)
-        width, frame, count = self.width() - 2 * MARGIN + GAP, 2 * PAD + GAP, max(1, len(cards))
+        width = self.width() - 2 * MARGIN + GAP
+        frame = 2 * PAD + GAP
+        count = max(1, len(cards))
         # By the window's width, so that the side panel only makes the cards narrower.
         fitting = int((self.window().width() - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))
         rows = -(-count // max(1, fitting, min(_IN_ONE_ROW, self.window().width() // scaled(_MIN_CARD_PX))))
@@ -125,7 +127,8 @@ class _Value(QWidget):
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
-        self._label, self._text = make_label(kind="faint", font=ui_font(SMALL)), make_label(font=ui_font(BODY, MEDIUM))
+        self._label = make_label(kind="faint", font=ui_font(SMALL))
+        self._text = make_label(font=ui_font(BODY, MEDIUM))
         self.link = QPushButton(TURNED_OFF)
         self.link.setProperty("kind", "back")
         self.link.setToolTip("Open the subscriptions")
@@ -154,8 +157,10 @@ class NodeCard(RowButton):
         self._view = view
         self.card = Card("", "question", "")
         self._drawn: tuple[object, ...] = ()
-        self._symbol, self._name = Symbol(), make_label(font=ui_font(_TITLE_SIZE, SEMIBOLD))
-        self._state, self._note = Text("dim"), make_label(kind="dim")
+        self._symbol = Symbol()
+        self._name = make_label(font=ui_font(_TITLE_SIZE, SEMIBOLD))
+        self._state = Text("dim")
+        self._note = make_label(kind="dim")
         self._placeholder = ElidedLabel("dim")
         self._values = [_Value(view) for _column in range(_MAX_VALUES)]
         self.links = [value.link for value in self._values]
@@ -179,18 +184,25 @@ class NodeCard(RowButton):
             labels: The labels of the values to show; None for only the title.
             room: The width for the texts, in pixels.
         """
-        view, theme = self._view, self._view.theme
+        view = self._view
+        theme = self._view.theme
         self.setChecked(view.node == card.node)
         for link in self.links:
             link.setEnabled(view.live is not None)
         drawn = card, colour, labels, room, view.names
         if drawn == self._drawn:
             return
-        self.card, self._drawn = card, drawn
+        self.card = card
+        self._drawn = drawn
         self.setAccessibleName(f"{card.node}: {card.state}")  # a screen reader would repeat a name with ages in it
         show_tip(self, f"{card.text}\n{card.reported}".strip())
         show_kind(self, _kind_of(card))
-        ink = theme.on_critical if card.is_lost else theme.text_tertiary if card.is_past else colour
+        if card.is_lost:
+            ink = theme.on_critical
+        elif card.is_past:
+            ink = theme.text_tertiary
+        else:
+            ink = colour
         self._symbol.display(card.symbol, ink)
         values = [value for value in card.values if value.label in (labels or ())]
         for number, column in enumerate(self._values):

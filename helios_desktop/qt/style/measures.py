@@ -45,7 +45,19 @@ class Measures(NamedTuple):
 
 _SMALL: Final = Measures()
 _LARGE: Final = _SMALL._replace(headline=44, header=157, inspector=440)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 32, 30, 168, 520, 270)
+_WIDE: Final = Measures(
+    axis=13,
+    body=15,
+    title=20,
+    headline=52,
+    top_bar=46,
+    header=178,
+    lane=32,
+    row=30,
+    gutter=168,
+    inspector=520,
+    names=270,
+)
 
 
 def measures_for(width: int) -> Measures:

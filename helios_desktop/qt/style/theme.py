@@ -362,7 +362,9 @@ def page_style(theme: Theme, px: int) -> str:
     """
     px = scaled(px)
     height = px + 5
-    text, muted, faint = theme.text.name(), theme.text_secondary.name(), theme.text_tertiary.name()
+    text = theme.text.name()
+    muted = theme.text_secondary.name()
+    faint = theme.text_tertiary.name()
     return f"""
         p, td {{ color: {muted}; line-height: {height}px; margin: 0; }}
         td {{ padding-bottom: 6px; }}

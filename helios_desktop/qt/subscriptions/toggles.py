@@ -46,7 +46,8 @@ class TopicSwitch(Switch):
     def __init__(self, topic: Topic) -> None:
         super().__init__()
         self._subscription = SUBSCRIPTIONS[topic]
-        self.traffic, self._traffic = "", make_label()
+        self.traffic = ""
+        self._traffic = make_label()
         name = make_label(self._subscription.name, font=ui_font(BODY, MEDIUM))
         contents = make_label(self._subscription.contents, kind="faint", font=ui_font(SMALL))
         margins = super().sizeHint().width() + PAD, 6, 0, 6
@@ -89,7 +90,8 @@ class SubscriptionsPopover(QFrame):
         if monitor is None:
             self.hide()
             return
-        state, can_change = monitor.state, not monitor.is_relayed
+        state = monitor.state
+        can_change = not monitor.is_relayed
         show_text(self.heading, f"Messages from {plural(len(active_observers(state)), 'gateway')}")
         show_text(self.note, "Messages that you turn off are not received or recorded." if can_change else _RELAYED)
         for button in (self.all, self.none):
@@ -145,7 +147,8 @@ class SubscriptionsPopover(QFrame):
             button.clicked.connect(lambda _is_checked, is_on=is_on: self._subscribe(ALL_TOPICS, is_on))
         for topic, switch in self.switches.items():
             switch.clicked.connect(lambda is_on, topic=topic: self._subscribe(frozenset({topic}), is_on))
-        head, rows = hbox(self.heading, None, self.all, self.none), vbox(*self.switches.values())
+        head = hbox(self.heading, None, self.all, self.none)
+        rows = vbox(*self.switches.values())
         self.setLayout(vbox(head, make_rule(), rows, make_rule(), self.note, gap=GAP, margins=(PAD, GAP, PAD, PAD)))
 
 

@@ -75,7 +75,12 @@ class Chips(QWidget):
         self._empty = {kind for kind in RowKind if (counts[kind] == 0 if kind in counts else kind in self._empty)}
         for kind, button in self.buttons.items():
             count = counts.get(kind)
-            text = "…" if kind not in counts else "" if count is None else count_text(count)
+            if kind not in counts:
+                text = "…"
+            elif count is None:
+                text = ""
+            else:
+                text = count_text(count)
             button.setAccessibleName(f"{kind.label.capitalize()} {text}".rstrip())
             if count is not None and count >= _SHORT_FROM:
                 text = f"{count_text(count // 1_000)} k"
@@ -88,7 +93,8 @@ class Chips(QWidget):
         self._fit()
 
     def _fit(self) -> None:
-        chosen, room = self.kinds, self.width() - self.more.sizeHint().width()
+        chosen = self.kinds
+        room = self.width() - self.more.sizeHint().width()
         for kind in sorted(RowKind, key=lambda kind: kind not in chosen):
             button = self.buttons[kind]
             is_wanted = kind in chosen or (kind in CHIP_KINDS and kind not in self._empty)

@@ -35,7 +35,10 @@ class EventCopier:
         read: Callable[[int], Event | None],
         show_message: Callable[[str], None],
     ) -> None:
-        self._list, self._model, self._read, self._show_message = rows, model, read, show_message
+        self._list = rows
+        self._model = model
+        self._read = read
+        self._show_message = show_message
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the copy commands of the main menu."""

@@ -77,9 +77,12 @@ class ExportDialog(WritingDialog):
         self._clicked = file_format  # for a name whose suffix stands for no format
         self._kept = KeptTimeline()
         self._source = dataclasses.replace(source_of(shown), kept=self._kept)
-        self._counting, self._previewing, self._copying = LatestTask(tasks), LatestTask(tasks), LatestTask(tasks)
+        self._counting = LatestTask(tasks)
+        self._previewing = LatestTask(tasks)
+        self._copying = LatestTask(tasks)
         self._counts: dict[Query, int] = {}
-        self._row_size, self._previewed = 0.0, 0
+        self._row_size = 0.0
+        self._previewed = 0
         timeless = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
         self._queries = list(dict.fromkeys((query, timeless, Query(ALL_KINDS))))
         self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
@@ -122,7 +125,8 @@ class ExportDialog(WritingDialog):
 
     def _format_chosen(self) -> None:
         """Change the suffix if it is that of another format. Any other name stays as it was typed."""
-        name, self._clicked = self.path.text().strip(), self.format
+        name = self.path.text().strip()
+        self._clicked = self.format
         if (named := format_of(name, self.format)) is not self.format:
             self.path.setText(name[: name.lower().rindex(named.suffix)] + self.format.suffix)
         self._changed()
@@ -274,7 +278,12 @@ def _scope_text(query: Query, view: ViewContext) -> str:
         "" if at_ns is None else row_time_text(at_ns, view.end_ns, view.times)
         for at_ns in (chosen.since_ns, chosen.until_ns)
     )
-    when = f"{since} to {until}" if since and until else f"since {since}" if since else until and f"until {until}"
+    if since and until:
+        when = f"{since} to {until}"
+    elif since:
+        when = f"since {since}"
+    else:
+        when = until and f"until {until}"
     return f"{what[0].upper()}{what[1:]}, {when or 'in the whole recording'}"
 
 

@@ -173,7 +173,8 @@ class TimelineHeader(QWidget):
         self.unseen_button.setVisible(count > 0)
 
     def _apply(self, event_filter: EventFilter) -> None:
-        has_changed, self.filter = event_filter != self.filter, event_filter
+        has_changed = event_filter != self.filter
+        self.filter = event_filter
         if has_changed or self._has_error:
             self.show_message("")
         if has_changed:

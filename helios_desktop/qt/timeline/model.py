@@ -111,7 +111,8 @@ class TimelineModel(QAbstractListModel):
         self.show(self._groups)
 
     def _lines(self) -> Iterator[Line]:
-        zone, above = clock_style(self._view.times), None
+        zone = clock_style(self._view.times)
+        above = None
         ends_ns = (self._view.end_ns, *(ends.row.at_ns for ends in (*self._groups[:1], *self._groups[-1:])))
         has_days = len({date_text(at_ns, zone) for at_ns in ends_ns}) > 1
         for row, rows in self._groups:

@@ -57,11 +57,14 @@ class TimelinePanel(QWidget):
 
     def __init__(self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None]) -> None:
         super().__init__()
-        self._view, self._tasks, self._length_s = view, tasks, length_s
+        self._view = view
+        self._tasks = tasks
+        self._length_s = length_s
         self.header = TimelineHeader(view)
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
-        self.page, self.is_loading = Page(), False
+        self.page = Page()
+        self.is_loading = False
         self.totals: Mapping[RowKind, int] | None = None
         self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
         self._origin: tuple[Path | None, ClusterSource | None] = None, None
@@ -80,21 +83,21 @@ class TimelinePanel(QWidget):
         """Return the timeline's window-wide actions: find, export, and those that copy the selected rows."""
         return (
             Action(
-                "timeline.find",
-                "&Find in the timeline",
-                self.header.focus_search,
-                MenuSection.SEARCH,
-                "Ctrl+F; /",
+                id="timeline.find",
+                title="&Find in the timeline",
+                run=self.header.focus_search,
+                place=MenuSection.SEARCH,
+                keys="Ctrl+F; /",
                 tip="Search events and their raw messages",
                 needs=needs_data,
                 synonyms="search filter grep log events",
             ),
             Action(
-                "timeline.export",
-                "E&xport the timeline…",
-                self.header.export.click,
-                MenuSection.RECORDINGS,
-                "Ctrl+E",
+                id="timeline.export",
+                title="E&xport the timeline…",
+                run=self.header.export.click,
+                place=MenuSection.RECORDINGS,
+                keys="Ctrl+E",
                 tip="Save the rows as CSV, Markdown, JSON or a log",
                 needs=needs_data,
                 synonyms="events csv markdown json download",
@@ -142,7 +145,8 @@ class TimelinePanel(QWidget):
     def show_source(self) -> None:
         """Clear and reload the list if the view has another cluster or file. Call it after the source has changed."""
         if self._origin != self._wanted_origin():
-            self.page, self.totals = Page(), None
+            self.page = Page()
+            self.totals = None
             self.page_changed.emit()
             self.model.show(())
             self.reload()
@@ -151,7 +155,8 @@ class TimelinePanel(QWidget):
         """Read everything again, as is necessary if events were added before the first one."""
         if self._problem:
             self.header.show_message("")
-        self._origin, self._problem = self._wanted_origin(), ""
+        self._origin = self._wanted_origin()
+        self._problem = ""
         self._open(self._origin[0])
 
     def refresh(self) -> None:
@@ -185,7 +190,8 @@ class TimelinePanel(QWidget):
 
     def step_to_incident(self, step: int) -> None:
         """Open the next incident (1) or the previous one (-1), from the selected row or the selected time."""
-        view, current = self._view, self.rows.current
+        view = self._view
+        current = self.rows.current
         from_ns = current.at_ns if current is not None else view.navigator.selected_ns
         # An incident can begin before its row, with an outage.
         shown = view.incident or (current and current.incident)
@@ -248,7 +254,8 @@ class TimelinePanel(QWidget):
     def show_query(self) -> None:
         """Load the rows of `query` from the start: those around the selection, or else the newest."""
         self._settled.stop()
-        self._has_page, self._periodic = False, None
+        self._has_page = False
+        self._periodic = None
         if (at_ns := _time_of_selection(self._view.viewpoint)) is None:
             self._load(Pager.newest, self.rows.scrollToTop)
         else:
@@ -272,7 +279,8 @@ class TimelinePanel(QWidget):
 
     def _scroll_to_selection(self, before: Viewpoint) -> None:
         now = self._view.viewpoint
-        is_other_time, is_paused = now.at_ns != before.at_ns, now.at_ns == now.paused_ns
+        is_other_time = now.at_ns != before.at_ns
+        is_paused = now.at_ns == now.paused_ns
         is_other_row = now.row not in (before.row, None) or now.incident not in (before.incident, None)
         if is_other_row and (at_ns := _time_of_selection(now)):
             self.scroll_to(at_ns, self._is_selected)
@@ -282,9 +290,12 @@ class TimelinePanel(QWidget):
             self.scroll_to(clicked_ns, lambda row: self._is_selected(row) and row.covers(clicked_ns))
 
     def _load(self, make: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
-        query, zone, shown = self.query, clock_style(self._view.times), self.page if self._has_page else Page()
+        query = self.query
+        zone = clock_style(self._view.times)
+        shown = self.page if self._has_page else Page()
         if self._loader is not None:
-            self._asked, self.is_loading = query, True
+            self._asked = query
+            self.is_loading = True
             self._loader.update()
             self._loading.start(
                 self._read(self._loader, query, lambda timeline: make(Pager(timeline, query, zone, shown)), then)
@@ -306,7 +317,10 @@ class TimelinePanel(QWidget):
 
     def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
         is_same = page.groups is self.page.groups
-        self.page, self.is_loading, self._has_page, self._is_showing = page, False, True, True
+        self.page = page
+        self.is_loading = False
+        self._has_page = True
+        self._is_showing = True
         if not is_same:
             self.model.show(page.groups)
         then()
@@ -325,7 +339,8 @@ class TimelinePanel(QWidget):
         self._view.show_periods(None)
         if isinstance(error, PatternError):
             self.header.show_message(str(error), is_error=True)
-            self.page, self._has_page = Page(incidents=self.page.incidents, periods=self.page.periods), False
+            self.page = Page(incidents=self.page.incidents, periods=self.page.periods)
+            self._has_page = False
             self.model.show(())
             self._show_status()
             return
@@ -336,7 +351,8 @@ class TimelinePanel(QWidget):
         self._show_status()
 
     def _show_status(self) -> None:
-        page, query = self.page, self.query
+        page = self.page
+        query = self.query
         counts: dict[RowKind, int | None] = {
             kind: page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC and self._has_page
         }
@@ -403,7 +419,8 @@ class TimelinePanel(QWidget):
 
     def _show_menu(self, at: QPoint) -> None:
         if (index := self.rows.indexAt(at)).isValid():
-            row, header = self.model.lines[index.row()].row, self.header
+            row = self.model.lines[index.row()].row
+            header = self.header
             event_menu(row, self._copier, header.filter, header.choose, self).popup(
                 self.rows.viewport().mapToGlobal(at)
             )
@@ -415,7 +432,9 @@ class TimelinePanel(QWidget):
         self.setMinimumHeight(1)
 
     def _connect(self) -> None:
-        header, rows, view = self.header, self.rows, self._view
+        header = self.header
+        rows = self.rows
+        view = self._view
         header.changed.connect(self.show_query)
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)

@@ -40,7 +40,8 @@ class RowDelegate(QStyledItemDelegate):
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
         super().__init__()
-        self._view, self._model = view, model
+        self._view = view
+        self._model = model
         self.pointed: str | None = None
 
     def sizeHint(self, option: QStyleOptionViewItem, _index: Index) -> QSize:
@@ -49,13 +50,22 @@ class RowDelegate(QStyledItemDelegate):
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw one line."""
-        line, theme, window = self._model.lines[index.row()], self._view.theme, option.widget.window()
+        line = self._model.lines[index.row()]
+        theme = self._view.theme
+        window = option.widget.window()
         px = measures_for(window.width()).body
         area = QRectF(0, option.rect.y(), option.widget.width() - OUTDENT // 2, option.rect.height())
         with QPainterStateGuard(painter):
             painter.setRenderHint(QPainter.RenderHint.Antialiasing)
             if line.heading:
-                _write(painter, OUTDENT, area, line.heading, ui_font(px, QFont.Weight.DemiBold), theme.text)
+                _write(
+                    painter=painter,
+                    left=OUTDENT,
+                    area=area,
+                    text=line.heading,
+                    font=ui_font(px, QFont.Weight.DemiBold),
+                    colour=theme.text,
+                )
             else:
                 has_ring = option.state & QStyle.StateFlag.State_HasFocus and window.testAttribute(
                     Qt.WidgetAttribute.WA_KeyboardFocusChange
@@ -73,16 +83,19 @@ class RowDelegate(QStyledItemDelegate):
                 self._draw(painter, line, area, px)
 
     def _draw(self, painter: QPainter, line: Line, area: QRectF, px: int) -> None:
-        view, theme, row = self._view, self._view.theme, line.row
+        view = self._view
+        theme = self._view.theme
+        row = line.row
         plain, bold = _fonts(px)
         metrics = QFontMetricsF(plain)
         muted = theme.text_secondary
         time = self._time(row)
-        _write(painter, OUTDENT, area, time, plain, muted)
+        _write(painter=painter, left=OUTDENT, area=area, text=time, font=plain, colour=muted)
         # In the repeated hour of autumn, a time has its UTC offset.
         widest = "by 00:00:00+00:00" if time.count(":") > 2 else "by 00:00:00"
         left = OUTDENT + metrics.horizontalAdvance(widest) + scaled(ICON_PX + 12)
-        centre, right = QPointF(left - scaled(ICON_PX), area.center().y()), area.right() - OUTDENT
+        centre = QPointF(left - scaled(ICON_PX), area.center().y())
+        right = area.right() - OUTDENT
         if line.is_inside:
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
         else:
@@ -101,13 +114,26 @@ class RowDelegate(QStyledItemDelegate):
             right -= 2 * ICON_PX
         elif row.duration:
             right -= metrics.horizontalAdvance(row.duration)
-            _write(painter, right, area, row.duration, plain, muted)
+            _write(painter=painter, left=right, area=area, text=row.duration, font=plain, colour=muted)
             right -= ICON_PX
         is_routine = line.is_inside or row.kind in {RowKind.PERIODIC, RowKind.STEPS, RowKind.ERRORS, RowKind.SNAPSHOTS}
         font = plain if is_routine else bold
-        subject, rest = fitted(view.names.shorten(row.subject), view.names.shorten(row.rest), font, plain, right - left)
+        subject, rest = fitted(
+            subject=view.names.shorten(row.subject),
+            rest=view.names.shorten(row.rest),
+            subject_font=font,
+            rest_font=plain,
+            room_px=right - left,
+        )
         _write(painter, left, area, subject, font, muted if is_routine else theme.text)
-        _write(painter, left + QFontMetricsF(font).horizontalAdvance(f"{subject} "), area, rest, plain, muted)
+        _write(
+            painter=painter,
+            left=left + QFontMetricsF(font).horizontalAdvance(f"{subject} "),
+            area=area,
+            text=rest,
+            font=plain,
+            colour=muted,
+        )
 
     def _time(self, row: Row) -> str:
         view = self._view

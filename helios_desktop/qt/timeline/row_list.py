@@ -41,7 +41,8 @@ class RowList(QListView):
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
         super().__init__()
-        self._view, self._model = view, model
+        self._view = view
+        self._model = model
         self._is_silent = False
         self._anchors: list[str] | None = None  # the keys in view, while the model changes
         self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)
@@ -103,7 +104,8 @@ class RowList(QListView):
         Args:
             at_ns: The time. None, or a time outside the visible rows, highlights no row.
         """
-        keys, nearest = {line.row.at_ns: line.row.key for line in self._in_view()}, None
+        keys = {line.row.at_ns: line.row.key for line in self._in_view()}
+        nearest = None
         if at_ns is not None and (fault := fault_at(self._view.periods or (), at_ns)):
             nearest = fault.key
         elif at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
@@ -173,7 +175,8 @@ class RowList(QListView):
         waited_ms = (now_ms - event.timestamp()) % 2**32
         painted = (keys for at_ms, keys in reversed(self._paints) if at_ms <= now_ms - waited_ms)
         keys = next(painted, []) if waited_ms < _MAX_DELAY_MS else []
-        keys, offset = keys or [line.key for line in self._in_view()], int(event.position().y()) // self._row_px
+        keys = keys or [line.key for line in self._in_view()]
+        offset = int(event.position().y()) // self._row_px
         place = self._model.places.get(keys[offset]) if 0 <= offset < len(keys) else None
         return None if place is None or self._model.lines[place].heading else self._model.lines[place]
 

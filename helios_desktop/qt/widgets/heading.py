@@ -36,7 +36,9 @@ class Heading(QWidget):
     def __init__(self) -> None:
         super().__init__()
         self._symbol = Symbol()
-        self.title, self.duration, self.sentence = Text("emphasis", MEDIUM), Text("faint"), Text("dim")
+        self.title = Text("emphasis", MEDIUM)
+        self.duration = Text("faint")
+        self.sentence = Text("dim")
         self.warning = Text("warning")
         self._shown: tuple[Headline, str, QColor | None, bool] | None = None
         for label in (self.title, self.sentence, self.warning):
@@ -59,7 +61,8 @@ class Heading(QWidget):
             prefers_warning: If sentence and warning do not both fit, show the warning, and not the sentence.
         """
         self._shown = headline, symbol, symbol_colour, prefers_warning
-        measures, (text, duration, sentence, warning) = measures_for(self.window().width()), headline
+        measures = measures_for(self.window().width())
+        (text, duration, sentence, warning) = headline
         symbol_px = measures.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)

@@ -206,7 +206,8 @@ def _set_text(label: QLabel, text: str) -> None:
 
 def _layout_size(label: QLabel) -> tuple[int, int, int]:
     """Return everything that affects the layout."""
-    hint, minimum = label.sizeHint(), label.minimumSizeHint()
+    hint = label.sizeHint()
+    minimum = label.minimumSizeHint()
     is_any_width = label.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Ignored
     return 0 if is_any_width else hint.width(), hint.height(), minimum.width()
 

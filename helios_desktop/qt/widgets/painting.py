@@ -114,8 +114,10 @@ def draw_graph(
         pen: The pen of the line.
     """
     since, until = span
-    wide, high = area.width() / (until - since), area.height() / (top or 1)
-    lines, gaps = [QPolygonF()], set(breaks)
+    wide = area.width() / (until - since)
+    high = area.height() / (top or 1)
+    lines = [QPolygonF()]
+    gaps = set(breaks)
     for time, value in samples:
         if time in gaps:
             lines.append(QPolygonF())

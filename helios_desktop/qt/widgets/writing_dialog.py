@@ -148,7 +148,8 @@ class WritingDialog(ModalDialog):
         self._path_changed()
 
     async def _write(self, path: Path, write: Write) -> None:
-        message, kind = "No file was written.", "problem"
+        message = "No file was written."
+        kind = "problem"
         try:
             work = partial(write, path)
             message = await run_with_progress(

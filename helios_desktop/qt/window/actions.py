@@ -33,8 +33,15 @@ _IN_FRONT: Final = {
 
 def action_context(view: ViewContext) -> ActionContext:
     """Return a snapshot of what `view` shows, which decides which menu actions are enabled."""
-    source, monitor, shown = view.source, view.live, view.navigator.shown
-    opened = "the incident" if view.navigator.incident else "the selected time" if view.navigator.selected else ""
+    source = view.source
+    monitor = view.live
+    shown = view.navigator.shown
+    if view.navigator.incident:
+        opened = "the incident"
+    elif view.navigator.selected:
+        opened = "the selected time"
+    else:
+        opened = ""
     in_front = opened if opened and isinstance(shown, Live) else _IN_FRONT[type(shown)]
     return ActionContext(
         is_watching=source is not None,
@@ -58,41 +65,41 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     """
     navigator = view.navigator
     yield Action(
-        "view.hold",
-        "&Pause",
-        lambda: navigator.go_live() if navigator.selected else navigator.pause(),
-        MenuSection.PAUSE,
-        "Ctrl+P",
-        "Pause the view. Recording continues.",
+        id="view.hold",
+        title="&Pause",
+        run=lambda: navigator.go_live() if navigator.selected else navigator.pause(),
+        place=MenuSection.PAUSE,
+        keys="Ctrl+P",
+        tip="Pause the view. Recording continues.",
         needs=needs_connection,
         is_on=lambda: navigator.selected is not None,
         synonyms="freeze hold stop",
     )
     yield Action(
-        "view.live",
-        "Go &live",
-        navigator.go_live,
-        MenuSection.PAUSE,
-        "Ctrl+L",
+        id="view.live",
+        title="Go &live",
+        run=navigator.go_live,
+        place=MenuSection.PAUSE,
+        keys="Ctrl+L",
         needs=needs_live_cluster,
         synonyms="resume unfreeze now",
     )
     yield Action(
-        "view.close",
-        "C&lose",
-        navigator.close,
-        MenuSection.CLOSE,
-        "Ctrl+W",
+        id="view.close",
+        title="C&lose",
+        run=navigator.close,
+        place=MenuSection.CLOSE,
+        keys="Ctrl+W",
         needs=lambda context: "" if context.in_front else "Nothing is open.",
         dynamic_title=lambda context: f"C&lose {context.in_front}".strip(),
     )
     side = panels.side
     yield Action(
-        "verdict.why",
-        "&Explain cluster health",
-        partial(navigator.toggle_page, "why"),
-        MenuSection.DETAILS,
-        "Ctrl+I",
+        id="verdict.why",
+        title="&Explain cluster health",
+        run=partial(navigator.toggle_page, "why"),
+        place=MenuSection.DETAILS,
+        keys="Ctrl+I",
         needs=needs_data,
         is_on=partial(side.is_open, "why"),
         synonyms="why quorum down unreachable partition heartbeat split brain reasons",
@@ -107,25 +114,32 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         synonyms="demo chaos stop partition",
     )
     yield Action(
-        "events.incidents",
-        "Show &incidents",
-        partial(_show_only, panels, RowKind.OUTAGES, RowKind.FAULTS),
-        MenuSection.EVENTS,
-        "Ctrl+Shift+I",
+        id="events.incidents",
+        title="Show &incidents",
+        run=partial(_show_only, panels, RowKind.OUTAGES, RowKind.FAULTS),
+        place=MenuSection.EVENTS,
+        keys="Ctrl+Shift+I",
         needs=needs_data,
         synonyms="incidents alerts alarms notifications diff what changed",
     )
-    forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
+    forwards = partial(_jump, panels, 1)
+    back = partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
     yield Action(
-        "events.next", "&Next incident", forwards, MenuSection.EVENTS, "Ctrl+G", needs=needs_data, synonyms=words
+        id="events.next",
+        title="&Next incident",
+        run=forwards,
+        place=MenuSection.EVENTS,
+        keys="Ctrl+G",
+        needs=needs_data,
+        synonyms=words,
     )
     yield Action(
-        "events.previous",
-        "&Previous incident",
-        back,
-        MenuSection.EVENTS,
-        "Ctrl+Shift+G",
+        id="events.previous",
+        title="&Previous incident",
+        run=back,
+        place=MenuSection.EVENTS,
+        keys="Ctrl+Shift+G",
         needs=needs_data,
         synonyms=words,
     )
@@ -147,7 +161,9 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         synonyms="kiosk wall display tv",
     )
     yield Action("window.reset", "&Reset the layout", panels.reset_layout, MenuSection.WINDOW, synonyms="splitter")
-    yield Action("program.quit", "&Quit", window.close, MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
+    yield Action(
+        id="program.quit", title="&Quit", run=window.close, place=MenuSection.PROGRAM, keys="Ctrl+Q", synonyms="exit"
+    )
 
 
 def _jump(panels: Panels, step: int) -> None:

@@ -111,7 +111,8 @@ class AllClusters(QWidget):
         self._heading = make_label("Incidents", kind="heading")
         self._content = QWidget()
         self._scroll = scroll_area(self._content)
-        self._grid, self._rows = QGridLayout(), vbox()
+        self._grid = QGridLayout()
+        self._rows = vbox()
         self._placed: tuple[list[ClusterCard], int] = [], 0
         self._build()
         view.appearance_changed.connect(self.refresh)
@@ -186,7 +187,8 @@ class ClusterIncident(NamedTuple):
     @property
     def row(self) -> IncidentRow:
         """The texts that list the incident. The duration of an open incident is counted up to the present."""
-        monitor, incident = self.opened.monitor, self.incident
+        monitor = self.opened.monitor
+        incident = self.incident
         if monitor is not None and any(other.key == incident.key for other in monitor.state.open_incidents):
             return incident_row(incident, monitor.now_ns(), is_open=True)
         return incident_row(incident, incident.active_ns)
@@ -197,8 +199,10 @@ class IncidentButton(RowButton):
 
     def __init__(self, view: ViewContext, listed: ClusterIncident) -> None:
         super().__init__()
-        self._view, self._listed = view, listed
-        self._symbol, self._texts = Symbol(), (Text("dim"), Text("dim"), Text("", MEDIUM), Text("dim"))
+        self._view = view
+        self._listed = listed
+        self._symbol = Symbol()
+        self._texts = (Text("dim"), Text("dim"), Text("", MEDIUM), Text("dim"))
         when, cluster, sentence, duration = self._texts
         when.setFixedWidth(scaled(112))
         cluster.setFixedWidth(scaled(88))
@@ -209,10 +213,13 @@ class IncidentButton(RowButton):
 
     def refresh(self) -> None:
         """Show the incident, in grey if it is over."""
-        theme, row, (opened, _number, incident) = self._view.theme, self._listed.row, self._listed
+        theme = self._view.theme
+        row = self._listed.row
+        (opened, _number, incident) = self._listed
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
-        symbol, px = incident_symbol(incident), measures_for(self.window().width()).body
+        symbol = incident_symbol(incident)
+        px = measures_for(self.window().width()).body
         self._symbol.display(symbol, lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary)
         lines = when, opened.shown_config.name, opened.names.shorten(row.sentence), row.duration
         for label, line in zip(self._texts, lines, strict=True):
@@ -229,15 +236,23 @@ class ClusterCard(RowButton):
 
     def __init__(self, view: ViewContext, opened: OpenCluster) -> None:
         super().__init__()
-        self._view, self._opened, self._problems = view, opened, ProblemTracker()
+        self._view = view
+        self._opened = opened
+        self._problems = ProblemTracker()
         self.summary = ClusterSummary("", "", Health.UNKNOWN, Headline("", "", ""))
-        self._name, self.badge, self._domain = Text("", SEMIBOLD), Badge(), Text("faint")
-        self._title, self._duration, self._sentence = Text("emphasis", MEDIUM), Text("faint"), make_label(kind="dim")
+        self._name = Text("", SEMIBOLD)
+        self.badge = Badge()
+        self._domain = Text("faint")
+        self._title = Text("emphasis", MEDIUM)
+        self._duration = Text("faint")
+        self._sentence = make_label(kind="dim")
         self._title.setFixedHeight(scaled(40))
         self._sentence.setWordWrap(True)
         self._sentence.setAlignment(Qt.AlignmentFlag.AlignTop)
         self._nodes: list[tuple[Symbol, Text, Text, Text]] = []
-        self._rows, self._commits, self._rate = vbox(gap=10, margins=(0, _GAP, 0, _GAP)), Text("faint"), Text("")
+        self._rows = vbox(gap=10, margins=(0, _GAP, 0, _GAP))
+        self._commits = Text("faint")
+        self._rate = Text("")
         top = hbox(self._name, self.badge, self._domain, grows=self._domain)
         title = hbox(self._title, self._duration, gap=12, grows=self._duration)
         commits = hbox(self._commits, None, self._rate)
@@ -247,8 +262,11 @@ class ClusterCard(RowButton):
     def refresh(self) -> None:
         """Update the card and `summary` from the cluster's current state."""
         summary = self.summary = summary_of(self._opened, self._problems, self._view)
-        theme, measures, headline = self._view.theme, measures_for(self.window().width()), summary.headline
-        band, room = theme.band(summary.level), self.width() - 2 * OUTDENT
+        theme = self._view.theme
+        measures = measures_for(self.window().width())
+        headline = summary.headline
+        band = theme.band(summary.level)
+        room = self.width() - 2 * OUTDENT
         self.setAccessibleName(summary.text)
         show_tip(self, "\n".join(card.node for card in summary.nodes))
         show_health(self, summary.level)
@@ -294,7 +312,8 @@ class ClusterCard(RowButton):
             self._paint_commits(painter)
 
     def _paint_commits(self, painter: QPainter) -> None:
-        theme, summary = self._view.theme, self.summary
+        theme = self._view.theme
+        summary = self.summary
         ink = theme.band(summary.level).text
         graph = QRectF(OUTDENT, self.height() - OUTDENT - _GRAPH_PX, self.width() - 2 * OUTDENT, _GRAPH_PX)
         line = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark
@@ -304,12 +323,21 @@ class ClusterCard(RowButton):
         if source is None or series is None or not len(series):
             return
         until = source.now_ns() / 1e9
-        times, values = series.times_s, series.values
+        times = series.times_s
+        values = series.values
         since = min(max(float(times[0]), until - _SPAN_S), until - _MIN_SPAN_S)
         first = int(times.searchsorted(since))
         top = round_axis_top(float(values[first:].max(initial=1.0)))
         samples = zip(times[first:].tolist(), values[first:].tolist(), strict=True)
-        draw_graph(painter, graph, samples, series.breaks_s.tolist(), (since, until), top, QPen(ink, 0))
+        draw_graph(
+            painter=painter,
+            area=graph,
+            samples=samples,
+            breaks=series.breaks_s.tolist(),
+            span=(since, until),
+            top=top,
+            pen=QPen(ink, 0),
+        )
 
 
 def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
@@ -337,16 +365,17 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     if source is None:
         headline = Headline("Not connected", "", opened.message or "Connecting…")
         return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, state_of(opened)[0], headline)
-    state, now_ns = source.state, source.now_ns()
+    state = source.state
+    now_ns = source.now_ns()
     health = assess(state, now_ns)
     problem = problems.update(active_observers(state), now_ns)
     return ClusterSummary(
-        opened.shown_config.name,
-        environment_of(source),
-        state_of(opened)[0],
-        headline_of(state, health, problem, now_ns, view.times),
-        tuple(cards_of(state, health, now_ns, view.times)),
-        _current_commits(source, is_stopped=health.writes is Writes.STOPPED),
+        name=opened.shown_config.name,
+        environment=environment_of(source),
+        level=state_of(opened)[0],
+        headline=headline_of(state, health, problem, now_ns, view.times),
+        nodes=tuple(cards_of(state, health, now_ns, view.times)),
+        commits=_current_commits(source, is_stopped=health.writes is Writes.STOPPED),
     )
 
 

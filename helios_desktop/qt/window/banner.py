@@ -107,7 +107,8 @@ class Banner(QFrame):
 
     def show_error(self, message: str) -> None:
         """Show a failure of the program until it is dismissed or the source changes; "" removes the message."""
-        self._notice, self._confirmation = message, None
+        self._notice = message
+        self._confirmation = None
         self.refresh()
 
     def withdraw(self, message: str) -> None:
@@ -155,12 +156,14 @@ class Banner(QFrame):
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
-        self._notice, self._confirmation = "", None
+        self._notice = ""
+        self._confirmation = None
         self._remarks = self._view.source.config.remarks if self._view.source else ()
 
     def refresh(self) -> None:
         """Show the most important message, or hide the banner. Confirmations come first, then errors, then problems."""
-        source, monitor = self._view.source, self._view.live
+        source = self._view.source
+        monitor = self._view.live
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):
             self._set_aside = recording.set_aside

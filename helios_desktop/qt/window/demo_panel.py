@@ -85,7 +85,8 @@ class DemoPanel(QWidget):
         self._node_heading = make_label(kind="heading")
         self._choice = QFrame()
         self._choice.setProperty("kind", "well")
-        self._node_grid, self._grid = QGridLayout(self._choice), QGridLayout()
+        self._node_grid = QGridLayout(self._choice)
+        self._grid = QGridLayout()
         self.leader = ToolButton(STOP_LEADER, "stop", kind="primary")
         """For the headline band: stops the leader, or starts a node that is stopped."""
         self.leader.clicked.connect(self._stop_or_start)
@@ -105,7 +106,8 @@ class DemoPanel(QWidget):
 
     def refresh(self) -> None:
         """Update the list of nodes and the duration of each fault."""
-        state, now_ns = self._view.latest, self._view.end_ns
+        state = self._view.latest
+        now_ns = self._view.end_ns
         if list(state.nodes) != list(self.nodes):
             self._show_nodes(list(state.nodes))
         for node, button in self.nodes.items():
@@ -135,7 +137,8 @@ class DemoPanel(QWidget):
             yield entry("fault.leader", self.leader.text(), run=self._stop_or_start)
         for node in self._view.latest.nodes:
             for fault in FAULTS:
-                run, is_on = partial(self._toggle, fault, node), (fault.id, node) in self._since_ns
+                run = partial(self._toggle, fault, node)
+                is_on = (fault.id, node) in self._since_ns
                 yield entry(f"fault.{fault.id}.{node}", f"{fault.name}: {node}", run=run, is_on=is_on)
             for key in ("transfer", "snapshot", "remove"):
                 run = partial(self._send, [{"fault": key, "node": node}])
@@ -172,7 +175,8 @@ class DemoPanel(QWidget):
     # Commands
 
     def _stop_or_start(self) -> None:
-        stopped, leader = self._stopped_node(), self._view.latest.health.leader
+        stopped = self._stopped_node()
+        leader = self._view.latest.health.leader
         if stopped is not None:
             self._send([{"fault": "start", "node": stopped}], lambda: self._since_ns.pop(("stop", stopped), None))
         elif leader is not None:
@@ -309,28 +313,34 @@ def _on_for_text(since_ns: int | None, now_ns: int) -> str:
 
 
 FAULTS: Final = (
-    NodeFault("stop", "Stop", "Stop the process. Its disk is kept.", {"fault": "stop"}, {"fault": "start"}),
     NodeFault(
-        "partition",
-        "Partition",
-        "Block all traffic between this node and the others",
-        {"fault": "partition"},
-        None,
-        "nodes",
+        id="stop",
+        name="Stop",
+        tip="Stop the process. Its disk is kept.",
+        begin={"fault": "stop"},
+        end={"fault": "start"},
     ),
     NodeFault(
-        "outbound",
-        "Block outbound",
-        "Drop everything that this node sends. It still receives messages.",
-        {"fault": "partition", "one_way": True},
-        None,
-        "nodes",
+        id="partition",
+        name="Partition",
+        tip="Block all traffic between this node and the others",
+        begin={"fault": "partition"},
+        end=None,
+        key="nodes",
     ),
     NodeFault(
-        "slow",
-        f"Add {latency_text(SLOW_MS)} latency",
-        "Delay all messages from and to this node",
-        {"fault": "slow", "delay_ms": SLOW_MS},
-        {"fault": "slow", "delay_ms": 0},
+        id="outbound",
+        name="Block outbound",
+        tip="Drop everything that this node sends. It still receives messages.",
+        begin={"fault": "partition", "one_way": True},
+        end=None,
+        key="nodes",
+    ),
+    NodeFault(
+        id="slow",
+        name=f"Add {latency_text(SLOW_MS)} latency",
+        tip="Delay all messages from and to this node",
+        begin={"fault": "slow", "delay_ms": SLOW_MS},
+        end={"fault": "slow", "delay_ms": 0},
     ),
 )

@@ -20,7 +20,9 @@ class IncidentController:
     """
 
     def __init__(self, view: ViewContext, side: SidePanel, charts: GraphsPanel) -> None:
-        self._view, self._side, self._charts = view, side, charts
+        self._view = view
+        self._side = side
+        self._charts = charts
         self._refreshed: object = None
         view.navigator.moved.connect(self._update)
         view.time_changed.connect(self._update)
@@ -40,7 +42,9 @@ class IncidentController:
             self._charts.zoom_to(*self._view.description.range_ns)
 
     def _description(self) -> IncidentDescription | None:
-        view, shown, source = self._view, self._view.navigator.incident, self._view.source
+        view = self._view
+        shown = self._view.navigator.incident
+        source = self._view.source
         if source is None or not self._side.is_open("why"):
             return None
         if shown is None and view.is_loading:

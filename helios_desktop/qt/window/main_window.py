@@ -132,12 +132,12 @@ class MainWindow(QMainWindow):
             saved=self._start_controller.add_recording,
         )
         self.command_controller = CommandController(
-            self,
-            settings,
-            theme,
-            self._all_actions(),
-            self._connect_controller.open_saved,
-            self._sources(),
+            window=self,
+            settings=settings,
+            theme=theme,
+            actions=self._all_actions(),
+            open_saved=self._connect_controller.open_saved,
+            sources=self._sources(),
         )
         self.commands = self.command_controller.commands
         self._build()
@@ -293,10 +293,16 @@ class MainWindow(QMainWindow):
 
     def focusNextPrevChild(self, next: bool) -> bool:
         """Move the focus in reading order."""
-        stops, focused = tab_stops(self.parts), QApplication.focusWidget()
+        stops = tab_stops(self.parts)
+        focused = QApplication.focusWidget()
         if not stops:
             return False
-        at = stops.index(focused) + (1 if next else -1) if focused in stops else 0 if next else -1
+        if focused in stops:
+            at = stops.index(focused) + (1 if next else -1)
+        elif next:
+            at = 0
+        else:
+            at = -1
         stops[at % len(stops)].setFocus(Qt.FocusReason.TabFocusReason if next else Qt.FocusReason.BacktabFocusReason)
         return True
 
@@ -319,7 +325,8 @@ class MainWindow(QMainWindow):
 
     def _list_saved_clusters(self) -> None:
         try:
-            saved_clusters, problem = self._host.saved_clusters.list(), ""
+            saved_clusters = self._host.saved_clusters.list()
+            problem = ""
         except SavedClusterError as error:
             saved_clusters, problem = (), str(error)
         self.start_page.show_saved_clusters(saved_clusters, problem)
@@ -357,7 +364,8 @@ class MainWindow(QMainWindow):
         self.appearance.failed.connect(self.show_error)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
-        navigator, header = self.view.navigator, self.panels.header
+        navigator = self.view.navigator
+        header = self.panels.header
         self.view.source_changed.connect(self._follow_source)
         navigator.changed.connect(self._follow_navigator)
         navigator.moved.connect(self._enable_actions)
@@ -412,11 +420,11 @@ class MainWindow(QMainWindow):
         navigator = self.view.navigator
         return (
             lambda: cluster_entries(
-                self._host.opened,
-                navigator.cluster,
-                self.clusters.saved,
-                navigator.show,
-                self._connect_controller.open_saved,
+                opened=self._host.opened,
+                shown=navigator.cluster,
+                saved_clusters=self.clusters.saved,
+                show=navigator.show,
+                open_=self._connect_controller.open_saved,
             ),
             lambda: node_entries(self.view.source, navigator.open_node, self.panels.timeline.header.choose_node),
             lambda: incident_entries(

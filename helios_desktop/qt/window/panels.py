@@ -104,7 +104,9 @@ class Panels(QWidget):
 
     def _summarize(self) -> None:
         """Give the header what happened in a recording. A zoom or a filter does not change it."""
-        charts, replay, totals = self.charts, self._view.replay, self.timeline.totals
+        charts = self.charts
+        replay = self._view.replay
+        totals = self.timeline.totals
         if replay is None:
             return
         if not charts.is_loading and charts.range.is_whole:
@@ -120,7 +122,8 @@ class Panels(QWidget):
             self._view.navigator.select_time(event.at_ns, event_row(number, event))
 
     def _open_sample(self, graph: GraphDefinition, line: GraphLine, sample: Point) -> None:
-        at_ns, text = time_ns(sample), f"{graph.title}, {line.name}: {graph.value_text(sample[1])}"
+        at_ns = time_ns(sample)
+        text = f"{graph.title}, {line.name}: {graph.value_text(sample[1])}"
         row = Row(key=f"{text} {at_ns}", at_ns=at_ns, kind=RowKind.PERIODIC, type="sample", subject=text)
         self._view.navigator.open_row(row, line.key)
 
@@ -150,7 +153,8 @@ class Panels(QWidget):
         unread = [observer.not_understood for observer in view.state.observers.values() if observer.not_understood]
         if unread and worst is None:
             last = max(unread, key=lambda known: known.at_ns)
-            title, at_ns = "The last message that was not understood", last.observation.received_ns
+            title = "The last message that was not understood"
+            at_ns = last.observation.received_ns
             row = Row(key=title, at_ns=at_ns, kind=RowKind.OTHER, type="message", subject=title, rest=last.value)
             view.navigator.open_message(row, last.observation)
             return
@@ -212,7 +216,8 @@ class Panels(QWidget):
         self.graph_list.pane.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         is_chosen = 0 < share < 1 and self._view.has_graphs
-        lanes, wanted = self.charts.lanes_px, len(self.charts.shown.wanted)
+        lanes = self.charts.lanes_px
+        wanted = len(self.charts.shown.wanted)
         height = self.splitter.height() - self.splitter.handle(1).sizeHint().height()
         if is_wide:
             graphs = fit_graphs(height - lanes, wanted)
@@ -230,7 +235,8 @@ class Panels(QWidget):
 
     def _place_graph_list(self) -> None:
         """Show the further graphs as a list if there is room and the server has metrics, otherwise as a menu."""
-        width, selection = self.window().width(), self.charts.selection
+        width = self.window().width()
+        selection = self.charts.selection
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
         list_px = graph_list_width(width) if (self._is_wide or self.side.isHidden()) and has_metrics else 0
@@ -252,7 +258,8 @@ class Panels(QWidget):
         return False
 
     def _leave_cluster(self) -> None:
-        self._peak, self.header.summary = Peak(), None
+        self._peak = Peak()
+        self.header.summary = None
         self.timeline.header.clear()
 
     def _build(self) -> None:

@@ -97,7 +97,8 @@ class StartController:
         )
 
     def _list_source(self) -> None:
-        shown, monitor = self._view.navigator.shown, self._view.live
+        shown = self._view.navigator.shown
+        monitor = self._view.live
         if isinstance(shown, File) and shown.path is not None:
             self.add_recording(shown.path)
         elif self._view.demo is not None and monitor is not None and monitor.recording_path is not None:

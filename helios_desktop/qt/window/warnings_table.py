@@ -35,7 +35,9 @@ class WarningsTable(QWidget):
         view.appearance_changed.connect(self._fill)
 
     def _fill(self) -> None:
-        warnings, end_ns, style = self._view.warnings, self._view.end_ns, clock_style(self._view.times)
+        warnings = self._view.warnings
+        end_ns = self._view.end_ns
+        style = clock_style(self._view.times)
         self._model.setRowCount(0)
         for warning in warnings:
             cells = warning.cells(lambda at_ns: row_time_text(at_ns, end_ns, style))

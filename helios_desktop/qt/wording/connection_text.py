@@ -282,7 +282,8 @@ def _rejected_text(cause: Cause) -> str:
 
 def recording_text(source: ClusterSource) -> str:
     """Return how much is recorded and where, or why nothing is."""
-    status, path = source.recording, source.recording_path
+    status = source.recording
+    path = source.recording_path
     if status is None or path is None:
         return "Nothing is recorded."
     if status.problem:

@@ -24,7 +24,8 @@ def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: Epoch
         state: Supplies the connections and their subscriptions.
         now_ns: The shown time, at which the connections are judged.
     """
-    observers, topic = active_observers(state), graph.topic or Topic.STATUS
+    observers = active_observers(state)
+    topic = graph.topic or Topic.STATUS
     if not observers:
         return "No data: not connected. Try the demo or connect to a cluster."
     working = [
@@ -42,7 +43,8 @@ def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: Epoch
 
 def _waiting_text(observer: ObserverState, now_ns: int) -> str:
     """Return what an open connection without a status is waiting for."""
-    gateway, cause = observer_title(observer), cause_of(observer, now_ns)
+    gateway = observer_title(observer)
+    cause = cause_of(observer, now_ns)
     if observer.connection.phase is Phase.SYNCING:
         return f"Connected to {gateway}, waiting for its first message."
     if observer.connection.phase is Phase.POLLING:

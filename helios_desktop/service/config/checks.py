@@ -82,8 +82,12 @@ def _server_problems(loaded: LoadedConfig) -> Iterator[_Problem]:
     config = loaded.config
     server = config.server
     allowed_origins = tuple(origin.rstrip("/") for origin in server.allowed_origins)
-    yield from _site_problems("allowed_origins", allowed_origins, _as_origin, "origin", loaded)
-    yield from _site_problems("allowed_hosts", server.allowed_hosts, _as_host, "host name", loaded)
+    yield from _site_problems(
+        name="allowed_origins", entries=allowed_origins, normalize=_as_origin, noun="origin", loaded=loaded
+    )
+    yield from _site_problems(
+        name="allowed_hosts", entries=server.allowed_hosts, normalize=_as_host, noun="host name", loaded=loaded
+    )
     nodes = config.cluster.nodes
     if server.node == "all" and server.port + nodes - 1 > MAX_PORT:
         option = loaded.name(("server", "port"), "--port")

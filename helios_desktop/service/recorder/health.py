@@ -44,7 +44,8 @@ class RecorderHealth(GatewayHealth):
             return False, [reason]
         watched = ((name, self._clusters[name].readiness()) for name in self._watched)
         problems = {name: readiness.problems for name, readiness in watched if readiness.checks}
-        is_ready, lines = True, []
+        is_ready = True
+        lines = []
         for check in Check:
             failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]
             if failed and check not in excluded:

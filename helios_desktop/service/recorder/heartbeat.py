@@ -25,7 +25,8 @@ async def send_heartbeats(
         is_ready: Returns whether the gateway is ready. It is checked once per second.
         sleep: Waits for a number of seconds. Tests replace it.
     """
-    wait_s, failure = PERIOD_S, ""
+    wait_s = PERIOD_S
+    failure = ""
     while True:
         if not (url() and is_ready()):
             wait_s = 1 + PERIOD_S
@@ -37,6 +38,7 @@ async def send_heartbeats(
                     _log.warning("the heartbeat was not delivered, and is retried: %s %s", error, error.advice)
                 wait_s, failure = RETRY_S, str(error)
             else:
-                wait_s, failure = PERIOD_S, ""
+                wait_s = PERIOD_S
+                failure = ""
         await sleep(1)
         wait_s -= 1

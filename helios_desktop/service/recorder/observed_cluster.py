@@ -90,7 +90,8 @@ def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsF
     """Give the clusters the alert settings that the file has now, unless it has a mistake."""
     settings, mistakes = file.read()
     if mistakes:
-        line, reason = mistakes[0].line, mistakes[0].reason
+        line = mistakes[0].line
+        reason = mistakes[0].reason
         _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, line, reason)
         return
     for cluster in clusters:
@@ -215,7 +216,14 @@ class ObservedCluster:
 
         try:
             await keep_running(
-                lambda: watch(self._config, journal_folder(), time.time_ns, follow, _log.warning, self._limits),
+                lambda: watch(
+                    config=self._config,
+                    folder=journal_folder(),
+                    now_ns=time.time_ns,
+                    on_monitor=follow,
+                    on_message=_log.warning,
+                    limits=self._limits,
+                ),
                 f"watching {self._config.name}",
                 on_failure,
             )
@@ -230,7 +238,8 @@ class ObservedCluster:
             settings: The new alert settings.
             mistakes: The errors in the settings file, which `readiness` reports. They replace the earlier errors.
         """
-        self.alert_settings, self._mistakes = settings, mistakes
+        self.alert_settings = settings
+        self._mistakes = mistakes
 
     def members(self) -> tuple[str, ...]:
         """Return the names of all members that are known."""
@@ -266,7 +275,12 @@ class ObservedCluster:
         status = report.status.value
         # A change that the node has pushed is newer than its status, and must not be taken back.
         role = status.role if report.role is None else report.role.value
-        leader = status.leader if role is status.role else node if role is Role.LEADER else None
+        if role is status.role:
+            leader = status.leader
+        elif role is Role.LEADER:
+            leader = node
+        else:
+            leader = None
         return Status(
             node_id=node,
             state=role.value.capitalize(),
@@ -313,7 +327,8 @@ class ObservedCluster:
         self._flush()
         checkpoint = self._monitor.checkpoint()
         since_ns = self._monitor.state.now_ns - RECENT_NS
-        samples, config = split_samples(checkpoint.samples, since_ns)[1], self._config
+        samples = split_samples(checkpoint.samples, since_ns)[1]
+        config = self._config
         return NamedCheckpoint(
             checkpoint.at_ns,
             checkpoint.next_event,
@@ -331,7 +346,8 @@ class ObservedCluster:
         if monitor is None or self._alerting is None:
             checks = {check: STARTING for check in Check if check.is_required}
             return ClusterReadiness(checks, {}, is_watched=False, is_alerting=False)
-        state, notifier = monitor.state, self._alerting.notifier
+        state = monitor.state
+        notifier = self._alerting.notifier
         checks = {
             Check.OBSERVING: why_not_observing(state, monitor.now_ns()),
             Check.RECORDING: why_not_recording(monitor.recording, state.now_ns),
@@ -434,7 +450,9 @@ class ObservedCluster:
     def _update_members(self) -> None:
         if self._monitor is None:
             return
-        state, old_state, old_main = self._monitor.state, self._state, self.main_node()
+        state = self._monitor.state
+        old_state = self._state
+        old_main = self.main_node()
         self._state = state
         before, self._members = self._members, tuple(state.nodes)
         was_running = self._running

@@ -36,7 +36,8 @@ async def open_recorder(config: Config, environment: Mapping[str, str], access: 
     if not config.cluster.sources:
         return None
     isolate_blocking_calls(asyncio.get_running_loop())
-    overload, address = Overload(), f"{config.server.host}:{config.server.port}"
+    overload = Overload()
+    address = f"{config.server.host}:{config.server.port}"
     clusters = await open_clusters(config.cluster, environment, access, address=address, throttle=overload.throttle)
     return workload_of(clusters, overload)
 
@@ -48,7 +49,8 @@ def workload_of(clusters: Mapping[str, ObservedCluster], overload: Overload) -> 
         clusters: At least one cluster, by name. The alert settings of the first have the heartbeat URL.
         overload: Adjusts the throttle of these clusters. Its `run` becomes a task of the workload.
     """
-    health, first = RecorderHealth(clusters, overload), next(iter(clusters.values()))
+    health = RecorderHealth(clusters, overload)
+    first = next(iter(clusters.values()))
     # From the settings in use: a webhook that is only in the file yet must not keep the dead man's switch quiet.
     heartbeats = partial(send_heartbeats, lambda: first.alert_settings.heartbeat, health.is_ready)
     return Workload(
@@ -79,7 +81,8 @@ async def open_clusters(
         SourceError: A source or the address of NATS is invalid, a login is incomplete, two clusters have the same name,
             or nats-py is missing.
     """
-    saved_clusters, secrets = SavedClusters(), Secrets()
+    saved_clusters = SavedClusters()
+    secrets = Secrets()
     nats = await _find_nats(settings.nats, secrets) if settings.nats else None
     configs: dict[str, ClusterConfig] = {}
     for source in settings.sources:

@@ -58,7 +58,8 @@ class Overload:
         """Sample the event loop's delay and the CPU time periodically, and pass them to `add`, until cancelled."""
         loop = asyncio.get_running_loop()
         while True:
-            due_s, cpu_s = loop.time() + _PERIOD_S, time.process_time()
+            due_s = loop.time() + _PERIOD_S
+            cpu_s = time.process_time()
             await asyncio.sleep(_PERIOD_S)
             self.add(max(0.0, loop.time() - due_s), time.process_time() - cpu_s)
 
@@ -77,7 +78,8 @@ class Overload:
             return
         delays_s, self._delays_s, before = self._delays_s, [], self.problem
         has_room = self._cpu_s < _ROOM * (self._now_s - self._began_s)
-        self._began_s, self._cpu_s = self._now_s, 0.0
+        self._began_s = self._now_s
+        self._cpu_s = 0.0
         if (usual_s := median_low(delays_s)) > _LATE_S:
             self._raise_level(1 if usual_s > _VERY_LATE_S else _STEP)
         elif mean(delays_s) < _LATE_S / 2:

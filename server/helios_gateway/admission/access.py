@@ -144,7 +144,8 @@ class AccessPolicy:
             web.HTTPUnauthorized: A token is needed, and is missing or invalid.
             web.HTTPForbidden: The user is not allowed to watch.
         """
-        token, sent = self.rules.metrics_token, header_token(request)
+        token = self.rules.metrics_token
+        sent = header_token(request)
         if not ((sent.isascii() and compare_digest(sent, token)) if token else self.is_local(request)):
             self.authorize(request, self.can_watch)
 

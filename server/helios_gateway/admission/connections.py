@@ -112,7 +112,12 @@ class Connections:
             protocol = _RejectedConnection(rejection, self._lingering, self.surplus)
         else:
             protocol = HttpConnection(
-                server, self.limits.header_s, self.limits.body_s, self.limits.body_bytes, self._expire, self._forget
+                server=server,
+                header_s=self.limits.header_s,
+                response_s=self.limits.body_s,
+                body_bytes=self.limits.body_bytes,
+                on_header_timeout=self._expire,
+                on_close=self._forget,
             )
             self._addresses[protocol] = address
             self._count_by_address[address] += 1
@@ -350,7 +355,8 @@ class Port:
 
     async def _accept(self, listener: socket.socket, server: web.Server) -> None:
         self._listener, self.number = listener, listener.getsockname()[1]
-        loop, connections = asyncio.get_running_loop(), self._connections
+        loop = asyncio.get_running_loop()
+        connections = self._connections
         if self._tls is None:
             self._server = await loop.create_server(
                 connections.factory(server), sock=listener, backlog=connections.surplus

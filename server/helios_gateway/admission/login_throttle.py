@@ -169,7 +169,8 @@ class LoginThrottle:
         return address in self._known.get(name, ())
 
     def _add_known(self, name: str, address: str) -> None:
-        addresses, key = self._known.setdefault(name, {}), rate_key(address)
+        addresses = self._known.setdefault(name, {})
+        key = rate_key(address)
         addresses.pop(key, None)
         addresses[key] = None
         if len(addresses) > MAX_ADDRESSES:

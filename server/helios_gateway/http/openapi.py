@@ -209,22 +209,22 @@ def _get(call: RestCall, summary: str, response: Any) -> Operation:
 
 OPERATIONS: Final = (
     Operation(
-        LOGIN_PATHS,
-        "post",
-        "Log in with a username and password",
-        LoginAnswer,
-        LoginRequest,
-        (),
+        paths=LOGIN_PATHS,
+        method="post",
+        summary="Log in with a username and password",
+        response=LoginAnswer,
+        body=LoginRequest,
+        security=(),
         errors=_LOGIN_ERRORS,
         error_types=dict.fromkeys(_LOGIN_ERRORS, LoginErrorResponse),
     ),
     Operation(
-        (REFRESH_PATH,),
-        "post",
-        "Exchange a refresh token, which can be used once, for new tokens",
-        LoginAnswer,
-        RefreshRequest,
-        (),
+        paths=(REFRESH_PATH,),
+        method="post",
+        summary="Exchange a refresh token, which can be used once, for new tokens",
+        response=LoginAnswer,
+        body=RefreshRequest,
+        security=(),
         errors={**_BODY_ERRORS, 401: "The refresh token is unknown, used or expired"},
     ),
     Operation(
@@ -235,11 +235,11 @@ OPERATIONS: Final = (
         errors={401: _TOKEN_ERRORS[401]},
     ),
     Operation(
-        (REVOKE_PATH,),
-        "post",
-        "Revoke all logins of one user or of all users; requires the admin role",
-        RevokeResponse,
-        RevokeRequest,
+        paths=(REVOKE_PATH,),
+        method="post",
+        summary="Revoke all logins of one user or of all users; requires the admin role",
+        response=RevokeResponse,
+        body=RevokeRequest,
         errors={**_TOKEN_ERRORS, **_BODY_ERRORS},
     ),
     Operation(
@@ -308,8 +308,17 @@ def _fault_operation() -> Operation:
     from helios_gateway.simulation.engine.faults import Fault  # noqa: PLC0415 - a real node needs no simulation
 
     summary = "Inject a fault into the simulated cluster; only from this machine"
-    errors, error_types = {**_TOKEN_ERRORS, **_BODY_ERRORS}, {400: FaultErrorResponse}
-    return Operation((FAULTS_PATH,), "post", summary, OkResponse, Fault, errors=errors, error_types=error_types)
+    errors = {**_TOKEN_ERRORS, **_BODY_ERRORS}
+    error_types = {400: FaultErrorResponse}
+    return Operation(
+        paths=(FAULTS_PATH,),
+        method="post",
+        summary=summary,
+        response=OkResponse,
+        body=Fault,
+        errors=errors,
+        error_types=error_types,
+    )
 
 
 def openapi_document(version: str) -> dict[str, Any]:

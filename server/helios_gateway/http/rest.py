@@ -136,7 +136,8 @@ async def read_body(request: web.Request, timeout_s: float) -> bytes:
     """
     if not request.body_exists:
         return b""  # aiohttp shares one reader for all empty bodies, whose chunks end only the first time
-    body, chunks = bytearray(), 0
+    body = bytearray()
+    chunks = 0
     try:
         async with asyncio.timeout(timeout_s):
             async for chunk, _is_end in request.content.iter_chunks():
@@ -174,7 +175,8 @@ def add_recording_route(
                 turn = queue.turn(claims.username, claims.sid, cluster.description)
                 async with turn, asyncio.timeout(_CREATE_S):
                     target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
-                    write, is_awaited = cluster.extras.write_recording, request.transport is not None
+                    write = cluster.extras.write_recording
+                    is_awaited = request.transport is not None
                     has_data = write is not None and is_awaited and await write(target, since_ns, until_ns)
             except QueueFullError as error:
                 return http_protocol.retry_later(503, str(error), 2.0)

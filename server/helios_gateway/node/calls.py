@@ -42,7 +42,8 @@ class LimitedCalls:
                 return error
             self._running, self._deadline_s = running, time.monotonic() + TIME_LIMIT_S
         if (left_s := self._deadline_s - time.monotonic()) > 0:
-            loop, done = asyncio.get_running_loop(), asyncio.Event()
+            loop = asyncio.get_running_loop()
+            done = asyncio.Event()
             running.add_done_callback(lambda _running: _wake(loop, done))
             await wait_at_most(left_s, done.wait())
         return running.result() if running.done() else TimeoutError(f"it has not returned within {TIME_LIMIT_S:g} s")

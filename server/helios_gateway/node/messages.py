@@ -149,7 +149,8 @@ def _mapping(data: object, what: str) -> dict[str, object]:
 
 def _fields(data: object, what: str, required: Collection[str], optional: Collection[str] = ()) -> dict[str, Any]:
     """Return a mapping with plain values. Raises `WrongKeyError` unless it has these keys."""
-    given, known = _mapping(data, what), dict.fromkeys((*required, *optional))
+    given = _mapping(data, what)
+    known = dict.fromkeys((*required, *optional))
     problems = [f"`{key}` is unknown" for key in given if key not in known]
     problems += [f"`{key}` is missing" for key in required if key not in given]
     if problems:

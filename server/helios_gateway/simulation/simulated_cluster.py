@@ -65,14 +65,16 @@ class SimulationClock:
     def __init__(self, simulated_s: float, wall_ns: EpochNs) -> None:
         self._simulated_s = [simulated_s]
         self._wall_ns = [wall_ns]
-        self._now_s, self._now_ns = simulated_s, wall_ns
+        self._now_s = simulated_s
+        self._now_ns = wall_ns
 
     def advance(self, simulated_s: float, wall_ns: EpochNs) -> None:
         """Record that the simulation has reached `simulated_s` at `wall_ns`.
 
         The speed counts as constant since the last `add_point`.
         """
-        self._now_s, self._now_ns = simulated_s, wall_ns
+        self._now_s = simulated_s
+        self._now_ns = wall_ns
 
     def add_point(self, simulated_s: float, wall_ns: EpochNs) -> None:
         """Like `advance`, and keep this pair of times for interpolation. Call it before the speed changes.
@@ -109,11 +111,14 @@ class SimulationClock:
         index = bisect_left(self._simulated_s, simulated_s)
         if index == 0:
             return self._wall_ns[0] - round((self._simulated_s[0] - simulated_s) * 1e9)
-        from_s, from_ns = self._simulated_s[index - 1], self._wall_ns[index - 1]
+        from_s = self._simulated_s[index - 1]
+        from_ns = self._wall_ns[index - 1]
         if index < len(self._wall_ns):
-            to_s, to_ns = self._simulated_s[index], self._wall_ns[index]
+            to_s = self._simulated_s[index]
+            to_ns = self._wall_ns[index]
         else:
-            to_s, to_ns = self._now_s, self._now_ns
+            to_s = self._now_s
+            to_ns = self._now_ns
         if to_s <= from_s:
             return to_ns
         fraction = min(1.0, (simulated_s - from_s) / (to_s - from_s))

@@ -77,7 +77,8 @@ def failing(step: CheckStep, cause: Cause, gateway: str = ONE) -> CheckResult:
 
 
 async def test_check_prints_aligned_steps_with_hints_below(run: Run) -> None:
-    out, err = OutputStream(), OutputStream()
+    out = OutputStream()
+    err = OutputStream()
     results = [
         passed(CheckStep.ADDRESS),
         CheckResult(ONE, CheckStep.TLS, Outcome.SKIPPED, 0.0, "Nothing is encrypted."),
@@ -173,7 +174,8 @@ async def test_check_exit_codes(run: Run, result: CheckResult, code: ExitCode) -
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 async def test_signal_stops_the_check_and_closes_the_connection(run: Run, number: signal.Signals, code: int) -> None:
-    out, script = OutputStream(), ScriptedCheck({ONE: [passed(CheckStep.ADDRESS)], TWO: []}, waits=True)
+    out = OutputStream()
+    script = ScriptedCheck({ONE: [passed(CheckStep.ADDRESS)], TWO: []}, waits=True)
     running = asyncio.create_task(run(script, [ONE, TWO], out, OutputStream()))
     await script.is_waiting.wait()
     signal.raise_signal(number)
@@ -183,7 +185,8 @@ async def test_signal_stops_the_check_and_closes_the_connection(run: Run, number
 
 
 async def test_output_error_stops_the_check(run: Run) -> None:
-    script, err = ScriptedCheck({ONE: [passed(CheckStep.ADDRESS)]}, waits=True), OutputStream()
+    script = ScriptedCheck({ONE: [passed(CheckStep.ADDRESS)]}, waits=True)
+    err = OutputStream()
     assert await run(script, [ONE], OutputStream(breaks_with=errno.ENOSPC), err) == ExitCode.FAILURE
     assert "Cannot write the output" in err.getvalue()
     assert script.closed == [ONE]

@@ -32,7 +32,8 @@ def test_doctor_prints_a_line_per_step_and_hints_below(settings: SettingsFile, t
 
 
 def test_failed_step_sets_exit_code_and_json_has_an_object_per_step(settings: SettingsFile, tmp_path: Path) -> None:
-    out, saved_clusters = io.StringIO(), SavedClusters(tmp_path)
+    out = io.StringIO()
+    saved_clusters = SavedClusters(tmp_path)
     saved_clusters.path.write_text("[")
     assert doctor(settings, saved_clusters, as_json=True, out=out) == ExitCode.FAILURE
     records = [json.loads(line) for line in out.getvalue().splitlines()]
@@ -60,7 +61,9 @@ async def test_test_alert_prints_a_line_per_target_and_sets_the_exit_code(settin
     settings.put(("alerts", "command"), command("raise SystemExit(1)"))
     assert await send_test_alert(settings, as_json=True, out=out) == ExitCode.FAILURE
     record = json.loads(out.getvalue())
-    assert (record["type"], record["step"], record["outcome"]) == ("test_alert", "command", "failed")
+    assert record["type"] == "test_alert"
+    assert record["step"] == "command"
+    assert record["outcome"] == "failed"
 
 
 async def test_test_alert_without_a_target_names_the_mistakes_in_the_settings(settings: SettingsFile) -> None:

@@ -70,7 +70,8 @@ async def test_live_export_contains_the_received_messages(
     if not file_format.is_json:
         return
     meta = json.loads(text)[0] if file_format is Format.JSON else json.loads(text.splitlines()[0])
-    assert (meta["cluster"], meta["complete"]) == ("Test", True)
+    assert meta["cluster"] == "Test"
+    assert meta["complete"] is True
     if file_format.has_rows:
         assert meta["by_type"]["status"] == 1
         assert f"{meta['events']} rows in {path}" in err.getvalue()
@@ -196,7 +197,8 @@ async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path
 async def test_dash_prints_the_export(recording: Path, capsys: pytest.CaptureFixture[str]) -> None:
     await command_line.run(["export", str(recording), "--format", "csv", "--out", "-"])
     header, *rows = capsys.readouterr().out.splitlines()
-    assert (header.split(",")[0], header.split(",")[-1]) == ("time", "end")
+    assert header.split(",")[0] == "time"
+    assert header.split(",")[-1] == "end"
     assert any("became leader" in row for row in rows)
 
 
@@ -235,4 +237,5 @@ async def test_time_from_the_csv_selects_its_row(recording: Path, capsys: pytest
     _header, first, *_rows, last = capsys.readouterr().out.splitlines()
     await command_line.run([*command, "--since", last.partition(",")[0]])
     rows = capsys.readouterr().out.splitlines()
-    assert (first in rows, last in rows) == (False, True)
+    assert (first in rows) is False
+    assert (last in rows) is True

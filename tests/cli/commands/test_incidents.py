@@ -65,14 +65,18 @@ async def test_json_has_cause_times_and_duration(observations: list[Observation]
     path = tmp_path / "a.helios"
     write_journal(path, observations)
     first, second = map(json.loads, await show(path, as_json=True))
-    assert (first["type"], first["severity"], first["node_ids"]) == ("incident", "warning", ["node2"])
+    assert first["type"] == "incident"
+    assert first["severity"] == "warning"
+    assert first["node_ids"] == ["node2"]
     assert first["since"] < first["until"] < second["since"]
     assert second["until"] is None
     assert 15 <= first["duration_s"] <= 30
 
 
 async def test_recording_without_incidents_says_what_was_checked(tmp_path: Path) -> None:
-    path, out, err = tmp_path / "a.helios", io.StringIO(), io.StringIO()
+    path = tmp_path / "a.helios"
+    out = io.StringIO()
+    err = io.StringIO()
     driver = three_live()
     run(driver, 20)
     write_journal(path, driver.observations)
@@ -96,7 +100,8 @@ async def test_time_range_has_the_incidents_that_overlap_it(observations: list[O
 async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
     observations: list[Observation], tmp_path: Path
 ) -> None:
-    whole, part = tmp_path / "a.helios", tmp_path / "part.helios"
+    whole = tmp_path / "a.helios"
+    part = tmp_path / "part.helios"
     write_journal(whole, observations)
     save(whole, part, 0, since_ns=observations[-1].received_ns - 5 * NS)
     assert await show(part) == await show(whole, bounds=TimeRange(since=BeforeEnd(5 * NS)))
@@ -157,7 +162,8 @@ async def test_incident_lasts_at_most_until_the_recording_stopped(
 async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
     observations: list[Observation],
 ) -> None:
-    out, err = io.StringIO(), io.StringIO()
+    out = io.StringIO()
+    err = io.StringIO()
     monitor = monitor_of(*observations, gateways="node1:80,node2:80,node3:80")
     async with in_background(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False), "incidents"):
         await monitor.has_played.wait()

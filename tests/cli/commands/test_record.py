@@ -44,7 +44,8 @@ async def test_recording_is_one_file_with_manifest(tmp_path: Path, err: io.Strin
         assert reader.runs()[0].ended_ns is not None
         (mode,) = reader.connection.execute("PRAGMA journal_mode").fetchone()
     assert mode == "delete"
-    assert (manifest.cluster, manifest.observations) == ("Test", 2)
+    assert manifest.cluster == "Test"
+    assert manifest.observations == 2
     assert f"{manifest.events} events in {path}" in err.getvalue()
     assert b"hunter2" not in path.read_bytes()
 
@@ -156,7 +157,8 @@ def damaged() -> sqlite3.DatabaseError:
 async def test_file_damaged_during_recording_is_reported(
     tmp_path: Path, err: io.StringIO, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    write, failures = Writer.write, [damaged()]
+    write = Writer.write
+    failures = [damaged()]
 
     def fail_once(self: Writer, items: Sequence[Item]) -> None:
         if failures:

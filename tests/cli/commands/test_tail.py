@@ -59,7 +59,8 @@ async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: Outp
 
 @pytest.mark.parametrize("ended_s", [-60, 1])
 def test_summary_leaves_out_an_outage_that_ended_before_the_command(ended_s: int) -> None:
-    monitor, began_ns = monitor_of(), START_NS - 90 * NS
+    monitor = monitor_of()
+    began_ns = START_NS - 90 * NS
     outage = Outage((began_ns, began_ns), START_NS + ended_s * NS, START_NS + ended_s * NS)
     monitor._projection.state = replace(monitor.state, outages=(outage,))
     assert ("writes were stopped" in EventCounters(monitor).summary()) is (ended_s > 0)
@@ -197,7 +198,8 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS, Cause.SSH_DENIED])
 async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: OutputStream, cause: Cause) -> None:
-    lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.BACKOFF, cause)
+    lost = phase(Phase.BACKOFF, Cause.SERVER_CLOSED)
+    refused = phase(Phase.BACKOFF, cause)
     monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, phase(Phase.CONNECTING), refused)
     assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_lost" in out.getvalue()

@@ -66,7 +66,8 @@ async def test_pause_freezes_the_view_and_says_so() -> None:
         assert "● Live, not recorded here" in shown(view)
         await pilot.press("p")
         paused = shown(view)
-        assert ("Paused" in paused, "● Live" in paused) == (True, False)
+        assert ("Paused" in paused) is True
+        assert ("● Live" in paused) is False
         monitor.play(captured("leader_killed", 19, since_s=5))
         view.repaint()
         now, *rest = shown(view).splitlines()
@@ -91,7 +92,8 @@ class RecordingDemo:
 
 @pytest.mark.slow
 async def test_key_of_the_demo_stops_the_leader_and_starts_it_again() -> None:
-    monitor, demo = PlayedMonitor(captured("leader_killed", 5)), RecordingDemo()
+    monitor = PlayedMonitor(captured("leader_killed", 5))
+    demo = RecordingDemo()
     leader = monitor.state.health.leader
     assert leader in REAL_NAMES.values()
     view = view_of(monitor, Choices(demo=demo))

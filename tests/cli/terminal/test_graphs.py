@@ -24,7 +24,8 @@ def series_of(samples: dict[int, float], gap_before: int | None = None) -> Serie
 def test_short_peak_is_kept() -> None:
     found = trace(series_of({time_s: 770 if time_s == 34 else 10 for time_s in range(100)}), AXIS)
     assert found.values.tolist() == [10, 10, 10, 770, *[10] * 6]
-    assert (found.now, found.peak) == (10, 770)
+    assert found.now == 10
+    assert found.peak == 770
 
 
 def test_gap_and_the_time_after_the_last_sample_are_empty() -> None:
@@ -35,13 +36,15 @@ def test_gap_and_the_time_after_the_last_sample_are_empty() -> None:
 
 def test_samples_after_a_pause_are_ignored() -> None:
     found = trace(series_of({95: 1, 100: 50}), AXIS)
-    assert (found.now, found.peak) == (1, 1)
+    assert found.now == 1
+    assert found.peak == 1
 
 
 def test_good_latency_does_not_fill_its_graph() -> None:
     good = trace(series_of(dict.fromkeys(range(100), 1.0)), AXIS)
     scale, is_log = _scale([good], "ms")
-    assert (scale(good.values).max(), is_log) == (0.1, False)
+    assert scale(good.values).max() == 0.1
+    assert is_log is False
 
 
 def test_latency_without_percentiles_has_rows_for_average_minimum_and_maximum() -> None:

@@ -65,7 +65,8 @@ def test_alert_that_is_resolved_in_quiet_hours_notifies_when_they_end() -> None:
     cluster.clock = DAY
     cluster.run(1)
     first, last = cluster.notified
-    assert (first.number, first.until_ns) == (last.number, None)
+    assert first.number == last.number
+    assert first.until_ns is None
     assert last.until_ns is not None
 
 

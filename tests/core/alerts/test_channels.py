@@ -56,7 +56,8 @@ def test_json_has_a_text_for_chats_and_structured_fields() -> None:
     }
     resolved = notification_record(replace(RESOLVED, environment=""))
     assert resolved["text"] == "Resolved: prod-eu: No leader. It lasted 3 min 5 s."
-    assert (resolved["status"], resolved["until"]) == ("resolved", "2026-12-23T21:23:05.000000000Z")
+    assert resolved["status"] == "resolved"
+    assert resolved["until"] == "2026-12-23T21:23:05.000000000Z"
 
 
 @pytest.mark.parametrize(
@@ -84,17 +85,16 @@ def test_text_for_a_command_has_no_link(link: str) -> None:
 async def test_redirect_is_not_followed(chat: Chat) -> None:
     chat.responses.append(web.Response(status=307, headers={"Location": "/other"}))
     result = await result_of_test(AlertSettings(webhook=chat.url))
-    assert (result.outcome, result.text) == (
-        Outcome.FAILED,
-        "127.0.0.1 redirects to another address (307 Temporary Redirect).",
-    )
+    assert result.outcome == Outcome.FAILED
+    assert result.text == "127.0.0.1 redirects to another address (307 Temporary Redirect)."
     assert len(chat.paths) == 1
 
 
 async def test_webhook_goes_through_the_proxy_from_the_environment(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("http_proxy", str(chat.server.make_url("/")))
     result = await result_of_test(AlertSettings(webhook=f"http://chat.invalid/hooks/{KEY}"))
-    assert (result.outcome, result.text) == (Outcome.OK, "Delivered to chat.invalid.")
+    assert result.outcome == Outcome.OK
+    assert result.text == "Delivered to chat.invalid."
     assert len(chat.paths) == 1
 
 
@@ -121,12 +121,11 @@ async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
     assert await send_test(AlertSettings()) == ()
     settings = AlertSettings(webhook=chat.url, command=python("raise SystemExit(3)"))
     webhook, command = await send_test(settings)
-    assert (webhook.step, webhook.outcome, webhook.text) == (
-        AlertChannel.WEBHOOK,
-        Outcome.OK,
-        "Delivered to 127.0.0.1.",
-    )
-    assert (command.step, command.outcome) == (AlertChannel.COMMAND, Outcome.FAILED)
+    assert webhook.step == AlertChannel.WEBHOOK
+    assert webhook.outcome == Outcome.OK
+    assert webhook.text == "Delivered to 127.0.0.1."
+    assert command.step == AlertChannel.COMMAND
+    assert command.outcome == Outcome.FAILED
     assert command.text == f"{sys.executable} failed with exit code 3."
     assert "test notification" in str(chat.bodies.get_nowait()["text"])
 
@@ -147,7 +146,8 @@ async def test_command_gets_environment_variables_and_its_output_is_logged_short
 async def test_command_that_hangs_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(channels, "COMMAND_TIMEOUT_S", 0.0)
     result = await result_of_test(AlertSettings(command=python("import threading; threading.Event().wait()")))
-    assert (result.outcome, "was stopped" in result.text) == (Outcome.FAILED, True)
+    assert result.outcome == Outcome.FAILED
+    assert ("was stopped" in result.text) is True
 
 
 @pytest.mark.parametrize(
@@ -161,7 +161,8 @@ async def test_command_that_hangs_is_stopped(monkeypatch: pytest.MonkeyPatch) ->
 )
 async def test_command_that_cannot_run_fails_with_the_reason(command: str, reason: str) -> None:
     result = await result_of_test(AlertSettings(command=command))
-    assert (result.outcome, bool(re.search(reason, result.text))) == (Outcome.FAILED, True)
+    assert result.outcome == Outcome.FAILED
+    assert bool(re.search(reason, result.text)) is True
 
 
 @pytest.mark.slow

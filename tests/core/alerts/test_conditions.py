@@ -71,7 +71,9 @@ def test_alert_gets_a_higher_severity_once_and_keeps_it() -> None:
     sequence = ConditionSequence()
     (begun,) = sequence.go(10, "incident")
     (worse,) = sequence.go(10, "incident", severity=Severity.CRITICAL)
-    assert (worse.number, begun.severity, worse.severity) == (begun.number, Severity.WARNING, Severity.CRITICAL)
+    assert worse.number == begun.number
+    assert begun.severity == Severity.WARNING
+    assert worse.severity == Severity.CRITICAL
     assert sequence.go(10, "incident") == []
     assert sequence.go(10, "incident", severity=Severity.CRITICAL) == []
 
@@ -81,7 +83,8 @@ def test_resolved_alert_has_its_duration() -> None:
     (begun,) = sequence.go(20, "incident")
     assert begun.until_ns is None
     (over,) = sequence.go(30)
-    assert (over.number, passed_s(over)) == (begun.number, 20)
+    assert over.number == begun.number
+    assert passed_s(over) == 20
     assert sequence.alerts.active == {}
     assert sequence.alerts.resolved == (over,)
 
@@ -104,7 +107,8 @@ def test_recurring_alert_within_ten_minutes_continues_the_old_one() -> None:
     sequence.go(11, "not_recording")
     sequence.go(60)
     (again,) = sequence.go(11, "not_recording")
-    assert (again.times, again.number) == (2, 2)
+    assert again.times == 2
+    assert again.number == 2
     assert sequence.alerts.resolved == ()
     sequence.go(700)
     (again,) = sequence.go(11, "not_recording")
@@ -176,7 +180,8 @@ def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
     cluster.wait(20, "node2", 2, but=("node1",))
     (begun,) = cluster.changed
     assert begun.text.startswith("node1 is down; node2 took over; writes may have paused for up to ")
-    assert (begun.severity, begun.until_ns) == (Severity.WARNING, None)
+    assert begun.severity == Severity.WARNING
+    assert begun.until_ns is None
     cluster.wait(40, "node2", 2)
     begun, over = cluster.changed
     assert over.number == begun.number
@@ -223,8 +228,10 @@ def test_lost_quorum_is_one_critical_alert() -> None:
     cluster.driver.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node2", "node3"))
     first, *_second_loss, second = cluster.changed
-    assert (first.subject, first.severity) == ("health", Severity.WARNING)
-    assert (second.subject, second.severity) == ("health", Severity.CRITICAL)
+    assert first.subject == "health"
+    assert first.severity == Severity.WARNING
+    assert second.subject == "health"
+    assert second.severity == Severity.CRITICAL
     assert second.text == "Writes are stopped: node2 and node3 are down."
 
 
@@ -276,7 +283,8 @@ looks = st.tuples(
 def test_each_alert_begins_and_ends_once(
     reported: list[tuple[list[Condition], frozenset[AlertKind], int, int]],
 ) -> None:
-    alerts, now_ns = Alerts(), START_NS
+    alerts = Alerts()
+    now_ns = START_NS
     lasting: dict[AlertKey, Alert] = {}
     numbers: set[int] = set()
     for found, unknown, step_s, times in reported:
@@ -289,7 +297,8 @@ def test_each_alert_begins_and_ends_once(
                     if before is None:
                         assert item.number not in numbers
                     else:
-                        assert (item.number, item.severity > before.severity) == (before.number, True)
+                        assert item.number == before.number
+                        assert (item.severity > before.severity) is True
                     numbers.add(item.number)
                     lasting[item.key] = item
                 else:

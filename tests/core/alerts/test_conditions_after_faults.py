@@ -30,7 +30,9 @@ class FaultyCluster:
     def __init__(self, seed: int, *, is_go_gateway: bool, received: tuple[str, ...] = THREE) -> None:
         self.driver = FoldDriver()
         self.alerts = Alerts()
-        self.term, self.commit, self.second = 1, 100, 0
+        self.term = 1
+        self.commit = 100
+        self.second = 0
         self.leader: str | None = "node1"
         self._rng = random.Random(seed)
         self._is_real = is_go_gateway
@@ -79,7 +81,8 @@ class FaultyCluster:
                 for each in THREE:
                     self._stop(each)
                     self._lose(each)
-                self.term, self.commit = 1, 1
+                self.term = 1
+                self.commit = 1
                 self.repair()
             case "sleep":
                 self.driver.now_ns += self._rng.choice([12, 3_600]) * NS
@@ -115,16 +118,22 @@ class FaultyCluster:
             self.driver.frame(node, "error", STOPPED)
 
     def _send(self, node: str) -> None:
-        role = "Leader" if node == self.leader else "Follower" if self.leader else "Candidate"
+        if node == self.leader:
+            role = "Leader"
+        elif self.leader:
+            role = "Follower"
+        else:
+            role = "Candidate"
         if node not in self._started:
             self.driver.frame(node, "error", STOPPED)
         elif self._is_real:
             reported: dict[str, Any] = real_data(node, role, self.term, self.commit, THREE)
             reported["uptime"] = f"{self.second - self._started[node]}s"
-            for other in reported["peers"] if role != "Follower" else ():
-                other["latency"] = (HEALTHY if other["id"] in self._started else FAILING) | self._last_contact(
-                    other["id"]
-                )
+            if role != "Follower":
+                for other in reported["peers"]:
+                    other["latency"] = (HEALTHY if other["id"] in self._started else FAILING) | self._last_contact(
+                        other["id"]
+                    )
             self.driver.frame(self._name(node), "status_update", reported)
         else:
             self.driver.status(node, role, self.term, self.commit, self.leader or "")
@@ -164,7 +173,8 @@ def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway
     is_lost = bool(state.data_losses)
     expected = Health.CRITICAL if is_lost else Health.HEALTHY
     assert state.health.level is expected, types(cluster.driver.events)[-20:]
-    assert (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
+    assert state.health.leader == cluster.leader
+    assert state.health.term == cluster.term
     assert {name: member.role for name, member in state.health.members.items()} == {
         name: Role.LEADER if name == cluster.leader else Role.FOLLOWER for name in THREE
     }

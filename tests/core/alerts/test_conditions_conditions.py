@@ -16,7 +16,8 @@ def found(driver: FoldDriver) -> dict[str, Condition]:
 
 def test_healthy_cluster_has_no_conditions_and_an_empty_state_knows_none() -> None:
     well = find_conditions(three_live().state)
-    assert (well.conditions, well.unknown) == ((), frozenset())
+    assert well.conditions == ()
+    assert well.unknown == frozenset()
     blank = find_conditions(ClusterState())
     assert blank.conditions == ()
     assert blank.unknown == {"incident", "observer_lost"}
@@ -32,7 +33,8 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
     driver.beat_with_contacts(but=("node3",))
     driver.wait(1)
     condition = found(driver)["incident"]
-    assert (condition.subject, condition.severity) == ("health", Severity.WARNING)
+    assert condition.subject == "health"
+    assert condition.severity == Severity.WARNING
     assert condition.text == "node3 is down. The cluster has a leader, and seems idle."
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 

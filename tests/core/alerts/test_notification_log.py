@@ -33,7 +33,8 @@ def logs(draw: st.DrawFn) -> NotificationLog:
     """Return the log of a gateway after some steps of the same alert."""
     entry = opened({}, BLIND, "prod", "")
     for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "over", "end"]), max_size=6)):
-        channel, at_ns = draw(st.sampled_from(AlertChannel)), draw(st.integers(0, 2)) * REPEAT_NS
+        channel = draw(st.sampled_from(AlertChannel))
+        at_ns = draw(st.integers(0, 2)) * REPEAT_NS
         if step == "deliver" and (due := entry.due(channel)) is not None:
             entry = with_delivery(entry, channel, due)
         elif step == "continue" and entry.resolved is None:
@@ -59,7 +60,8 @@ def test_order_of_merges_does_not_matter(one: NotificationLog, two: Notification
 
 def test_alert_is_sent_again_when_it_names_trouble_for_the_first_time() -> None:
     vague = replace(BLIND, kind="incident", text="No leader.")
-    entry, texts = with_channels(opened({}, vague, "prod", ""), [WEBHOOK]), []
+    entry = with_channels(opened({}, vague, "prod", ""), [WEBHOOK])
+    texts = []
     for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
         entry = continued(entry, replace(vague, text=" ".join(nodes)), 0, frozenset(nodes))
         if (due := entry.due(WEBHOOK)) is not None:
@@ -81,7 +83,8 @@ def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
 
 def test_only_the_latest_finished_entries_are_kept() -> None:
     log, dropped = pruned(resolved_alerts(KEPT_ENTRIES + 5, is_delivered=True), [WEBHOOK])
-    assert ({int(entry.subject) for entry in log.values()}, dropped) == (set(range(5, KEPT_ENTRIES + 5)), 0)
+    assert {int(entry.subject) for entry in log.values()} == set(range(5, KEPT_ENTRIES + 5))
+    assert dropped == 0
 
 
 def test_latest_end_is_kept_although_its_clock_is_behind() -> None:
@@ -93,5 +96,6 @@ def test_latest_end_is_kept_although_its_clock_is_behind() -> None:
 def test_due_entries_are_dropped_only_if_the_log_is_full() -> None:
     active = opened({}, BLIND, "prod", "")
     log, dropped = pruned({active.active.id: active} | resolved_alerts(MAX_ENTRIES, is_delivered=False), [WEBHOOK])
-    assert (len(log), dropped) == (MAX_ENTRIES, 1)
+    assert len(log) == MAX_ENTRIES
+    assert dropped == 1
     assert active.active.id in log

@@ -57,7 +57,8 @@ async def test_each_incident_has_its_own_id_which_its_end_repeats(chat: Chat) ->
     assert statuses(bodies) == ["active", "resolved"] * 2
     first, first_end, second, second_end = bodies
     assert first["summary"].startswith("node3 is down.")
-    assert (first["id"], first["since"]) == (first_end["id"], first_end["since"])
+    assert first["id"] == first_end["id"]
+    assert first["since"] == first_end["since"]
     assert first["id"] != second["id"] == second_end["id"]
 
 
@@ -112,7 +113,8 @@ async def test_end_is_sent_after_a_restart(
     def no_space(_file: AtomicFile) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    settings, path = AlertSettings(webhook=chat.url), tmp_path / "alerts" / "prod.json"
+    settings = AlertSettings(webhook=chat.url)
+    path = tmp_path / "alerts" / "prod.json"
     async with running(settings, path) as cluster:
         cluster.run(1)
         await until(path.exists)
@@ -125,13 +127,15 @@ async def test_end_is_sent_after_a_restart(
         assert await delivered(cluster, chat) == []
         cluster.run(10)
         (resolved,) = await delivered(cluster, chat)
-    assert (resolved["status"], resolved["id"]) == ("resolved", active["id"])
+    assert resolved["status"] == "resolved"
+    assert resolved["id"] == active["id"]
     assert "Its end was not observed" in resolved["text"]
     assert KEY not in path.read_text("utf-8")
 
 
 async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_path: Path) -> None:
-    settings, path = AlertSettings(webhook=chat.url), tmp_path / "prod.json"
+    settings = AlertSettings(webhook=chat.url)
+    path = tmp_path / "prod.json"
     async with running(settings, path) as cluster:
         cluster.run(20, but=("node3",))
         (active,) = await delivered(cluster, chat)
@@ -145,7 +149,8 @@ async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_pat
 
 
 async def test_alert_of_an_earlier_run_does_not_end_while_nothing_is_known(chat: Chat, tmp_path: Path) -> None:
-    settings, path = AlertSettings(webhook=chat.url), tmp_path / "prod.json"
+    settings = AlertSettings(webhook=chat.url)
+    path = tmp_path / "prod.json"
     async with running(settings, path) as cluster:
         cluster.run(20, but=("node3",))
         await delivered(cluster, chat)

@@ -63,7 +63,8 @@ class Watchers:
     def __init__(self, skews_s: Sequence[int] = (0, -18_000), delay: int = 2) -> None:
         self.holder: int | None = 0
         self.sent: list[Notification] = []
-        self._skews_s, self._second = skews_s, 1_800_000_000
+        self._skews_s = skews_s
+        self._second = 1_800_000_000
         self._notifiers = [self._notifier(number) for number in range(len(skews_s))]
         self._alerts = [Alerts()] * len(skews_s)
         self._logs = deque[list[NotificationLog]]([[]] * delay)
@@ -94,7 +95,8 @@ class Watchers:
         return ["resolved" if sent.until_ns else "active" for sent in self.sent]
 
     def _check(self, number: int, seen: View, arrived: list[NotificationLog]) -> None:
-        notifier, now_ns = self._notifiers[number], (self._second + self._skews_s[number]) * NS
+        notifier = self._notifiers[number]
+        now_ns = (self._second + self._skews_s[number]) * NS
         for log in arrived:
             notifier.merge(log)
         self._alerts[number], changed = check_alerts(self._alerts[number], seen.found, now_ns)
@@ -111,13 +113,15 @@ class Watchers:
 def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderly: bool) -> None:
     """Orderly: all see the fault, and the lease is free until the log has arrived. Otherwise it can arrive twice."""
     rng = random.Random(seed)
-    count, delay = rng.choice((2, 3)), rng.randint(1, 4)
+    count = rng.choice((2, 3))
+    delay = rng.randint(1, 4)
     watchers = Watchers([rng.choice((0, 3, 18_000, -18_000)) for _number in range(count)], delay)
     for _fault in range(2):
         end = rng.randint(70, 120)
         seeing = rng.sample(range(count), count if is_orderly else rng.randint(1, count))
         periods = {number: range(rng.randrange(12), end + rng.randrange(12)) for number in seeing}
-        changes, restart = (rng.randrange(40), end + rng.randrange(20)), rng.randrange(end + 20)
+        changes = (rng.randrange(40), end + rng.randrange(20))
+        restart = rng.randrange(end + 20)
         # A recorder that starts, and does not find the trouble at first, must assume that it has come back.
         is_once = is_orderly and restart >= max(period.start for period in periods.values())
         for second in range(end + 70):
@@ -171,7 +175,9 @@ def test_blind_standby_names_itself_until_the_holder_is_blind_too() -> None:
     watchers.run(30, blind(), blind())
     own, both = watchers.sent
     assert own.text.startswith(f"The recorder on {socket.gethostname()} gets no data")
-    assert (own.severity, both.severity, both.text) == (Severity.WARNING, Severity.CRITICAL, "No data.")
+    assert own.severity == Severity.WARNING
+    assert both.severity == Severity.CRITICAL
+    assert both.text == "No data."
 
 
 @pytest.mark.parametrize("seconds", [25, 60])
@@ -262,7 +268,8 @@ def test_standby_sends_the_next_outage_if_the_lease_holder_is_cut_off() -> None:
 def test_next_loss_of_all_data_is_sent_by_a_recorder_that_has_restarted_in_between() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.wait(60)
-    silence, watchers = View(cluster.state, find_conditions(cluster.state)), Watchers((0,))
+    silence = View(cluster.state, find_conditions(cluster.state))
+    watchers = Watchers((0,))
     assert watchers.run(20, silence) == ["active"]
     watchers.restart(0)
     watchers.run(5, view())
@@ -318,7 +325,8 @@ def test_pair_sends_what_one_recorder_sends_about_a_real_fault(name: str) -> Non
 @pytest.mark.parametrize("name", ["power-off-leader", "power-off-two", "one-way-cut", "quota-exceeded"])
 def test_successor_that_starts_during_a_real_fault_neither_ends_nor_repeats_its_alert(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")
-    views, successor = list(views_of(run.product)), list(views_of(run.late))
+    views = list(views_of(run.product))
+    successor = list(views_of(run.late))
     start = sum(seen.state.now_ns < successor[0].state.now_ns for seen in views)
     first = views[: start + len(successor)]
     second = [*[None] * start, *successor][: len(first)]

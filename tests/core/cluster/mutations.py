@@ -29,7 +29,8 @@ def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation
         observations = msgspec.json.decode(data, type=list[Observation])
     else:
         observations = list(seen(next(path for path in CAPTURES if path.stem == "steady_leader_60s_query")))
-    state, count = ClusterState(now_ns=observations[0].received_ns), 0
+    state = ClusterState(now_ns=observations[0].received_ns)
+    count = 0
     while count < len(observations) - _FOLLOWING and not any(incident.clues for incident in state.open_incidents):
         state, _events = fold(state, observations[count])
         count += 1
@@ -46,7 +47,8 @@ def mutated(state: ClusterState, every: int = 1, *, numbers: bool = True) -> Ite
 def _changed(parent: Any, keys: list[Any], path: str, *, numbers: bool) -> Iterator[str]:
     """Change the values of these keys in place, one after the other, and undo each change afterwards."""
     for key in keys:
-        value, here = parent[key], f"{path}/{key}"
+        value = parent[key]
+        here = f"{path}/{key}"
         for other in _others(value, numbers=numbers):
             parent[key] = other
             yield f"{here} = {other!s:.40}"

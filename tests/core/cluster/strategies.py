@@ -102,7 +102,8 @@ def recordings(draw: st.DrawFn) -> list[Observation]:
     seen: list[Observation] = []
     for _ in range(draw(st.integers(1, 25))):
         now_ns += draw(st.integers(0, 20 * NS))
-        observer, epoch = draw(names), draw(st.integers(0, 2))
+        observer = draw(names)
+        epoch = draw(st.integers(0, 2))
         match draw(st.sampled_from(Kind)):
             case Kind.TICK:
                 seen.append(tick(now_ns))
@@ -120,7 +121,8 @@ def recordings(draw: st.DrawFn) -> list[Observation]:
 
 
 def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
-    state, book = ClusterState(), SeriesStore()
+    state = ClusterState()
+    book = SeriesStore()
     events: list[Event] = []
     for observation in recording:
         before = state

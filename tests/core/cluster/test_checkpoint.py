@@ -54,8 +54,10 @@ def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
-    state, book = ClusterState(now_ns=BEGIN_NS), SeriesStore()
-    parts, kept = [], versions(book)
+    state = ClusterState(now_ns=BEGIN_NS)
+    book = SeriesStore()
+    parts = []
+    kept = versions(book)
     for number, observation in enumerate(seen(capture)):
         before = state
         state, _ = fold(before, observation)
@@ -81,7 +83,8 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
 )
 def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float, bool, str]], cuts: list[int]) -> None:
     key = SeriesKey("rpc", "append_entries", "p50")
-    whole, part = Series(), SeriesStore()
+    whole = Series()
+    part = SeriesStore()
     parts: list[bytes] = []
     kept: Versions = {}
     part.put(key, Series())
@@ -103,10 +106,12 @@ def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float,
 
 
 def test_samples_with_a_leading_gap_begin_a_new_segment() -> None:
-    book, key = SeriesStore(), SeriesKey("rpc", "append_entries", "p50")
+    book = SeriesStore()
+    key = SeriesKey("rpc", "append_entries", "p50")
     series = Series()
     book.put(key, series)
-    parts, kept = [], versions(book)
+    parts = []
+    kept = versions(book)
     for time_s in range(1_000, 1_012):
         series.append(float(time_s), 1.0, origin="a", is_after_gap=time_s == 1_010)
         if time_s % 4 == 3:

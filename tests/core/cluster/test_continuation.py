@@ -23,7 +23,8 @@ def report(driver: FoldDriver, gateways: str, members: tuple[str, ...] = THREE, 
 @pytest.fixture
 def driver() -> FoldDriver:
     """A run after one in which node1 led in term 5."""
-    last, driver = FoldDriver(*"abc"), FoldDriver(*"abc")
+    last = FoldDriver(*"abc")
+    driver = FoldDriver(*"abc")
     report(last, "abc")
     seen = last_seen_in(last.state)
     assert seen is not None
@@ -34,7 +35,8 @@ def driver() -> FoldDriver:
 
 @pytest.mark.parametrize("term", [5, 6])
 def test_same_cluster_leaves_nothing_to_compare(driver: FoldDriver, term: int) -> None:
-    assert (report(driver, "abc", term=term), driver.state.last_seen) == ([], None)
+    assert report(driver, "abc", term=term) == []
+    assert driver.state.last_seen is None
 
 
 def test_other_members_are_noted_as_soon_as_all_have_responded(driver: FoldDriver) -> None:

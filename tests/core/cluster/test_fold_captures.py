@@ -137,7 +137,8 @@ def test_captured_scenario_leads_to_the_expected_state_and_events(captures: Path
         name: f"{health.members[name].role} {node.term} {node.commit_index}"
         for name, node in driver.state.nodes.items()
     }
-    assert (health.leader, nodes) == (expected.leader, expected.nodes)
+    assert health.leader == expected.leader
+    assert nodes == expected.nodes
     assert (health.level, health.writes) == expected.health
     events = [event for event in driver.events if event.type not in SILENT]
     rows = [f"{'ƒ ' if event.is_derived else ''}{event.type} {summary(event)}" for event in events]
@@ -163,11 +164,9 @@ def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
     assert reach == [("node_unreachable", "node-1"), ("node_reachable", "node-1")]
     assert [led.leader for led in driver.state.leaderships] == ["node-1", "node-2"]
     node3 = driver.node("node-3")
-    assert (driver.state.health.members["node-3"].role, node3.lag, node3.address) == (
-        Role.FOLLOWER,
-        0,
-        "127.0.0.1:17002",
-    )
+    assert driver.state.health.members["node-3"].role == Role.FOLLOWER
+    assert node3.lag == 0
+    assert node3.address == "127.0.0.1:17002"
     assert node3.latency is not None
     assert node3.uptime_ns is not None
 
@@ -190,7 +189,8 @@ def test_node_without_quorum_raises_its_term_and_proves_nothing_about_its_peers(
     assert reported[0] == ("state_change", StateChange("Follower", "Candidate", 4))
     assert [body for name, body in reported if name == "term_change"][:2] == [TermChange(1, 4), TermChange(4, 7)]
     assert "node_unreachable" not in [name for name, _body in reported]
-    assert (driver.state.health.leader, driver.state.leaderships) == (None, ())
+    assert driver.state.health.leader is None
+    assert driver.state.leaderships == ()
     # The others may have elected a leader without it.
     assert driver.state.health.writes is Writes.UNKNOWN
 
@@ -207,7 +207,8 @@ def peer_changes(driver: FoldDriver) -> list[tuple[str, str, bool]]:
 def test_each_peer_change_is_one_event(captures: Path) -> None:
     observations = captured(captures / "peer_added_removed.jsonl")
     first_status = next(seen.text for seen in observations if '"status"' in seen.text)
-    pushed, unpushed = FoldDriver(), FoldDriver()
+    pushed = FoldDriver()
+    unpushed = FoldDriver()
     for observation in observations:
         pushed.see(observation)
         if '"peer_change"' not in observation.text:
@@ -228,7 +229,8 @@ def test_leader_reports_lag_latency_and_reachability_of_its_peers(captures: Path
     peers = [node for node in driver.state.nodes.values() if node.id != driver.state.health.leader]
     assert len(peers) == 2
     for node in peers:
-        assert (driver.state.health.members[node.id].reachability, node.lag) == (Reachability.REACHABLE, 0)
+        assert driver.state.health.members[node.id].reachability == Reachability.REACHABLE
+        assert node.lag == 0
         assert node.latency is not None
     assert driver.state.health.tolerance == 1
     assert driver.state.term == driver.state.leaderships[-1].term
@@ -241,12 +243,16 @@ def test_push_completes_a_snapshot_that_was_inferred_from_a_status(captures: Pat
     for observation in observations:
         found += [event for event in driver.see(observation) if event.type == "snapshot" and event.node == "node-2"]
     _none_yet, derived, completed = found
-    assert (derived.is_derived, derived.completes) == (True, None)
+    assert derived.is_derived is True
+    assert derived.completes is None
     assert isinstance(derived.body, Snapshot)
-    assert (derived.body.index, derived.body.duration_ms) == (2063, None)
+    assert derived.body.index == 2063
+    assert derived.body.duration_ms is None
     assert [reported.received_ns for reported in derived.evidence] == [derived.after_ns, derived.at_ns]
     assert completed.completes is derived
-    assert (completed.is_derived, completed.at_ns, completed.after_ns) == (False, derived.at_ns, derived.after_ns)
+    assert completed.is_derived is False
+    assert completed.at_ns == derived.at_ns
+    assert completed.after_ns == derived.after_ns
     assert isinstance(completed.body, Snapshot)
     assert completed.body.duration_ms == 1
     assert [event.type for event in driver.events].count("snapshot") == 2

@@ -18,7 +18,8 @@ HOURS_NS = 8 * 3_600 * NS
 
 def fold_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore]:
     """Fold the scenario as seen by a machine whose clock differs by this much."""
-    state, book = ClusterState(now_ns=BEGIN_NS + by_ns), SeriesStore()
+    state = ClusterState(now_ns=BEGIN_NS + by_ns)
+    book = SeriesStore()
     for observation in seen(capture):
         before = state
         dated = replace(observation, received_ns=observation.received_ns + by_ns)
@@ -45,7 +46,9 @@ def test_clock_change_is_an_event_and_not_a_suspension() -> None:
     state, _events = fold(ClusterState(), tick(BEGIN_NS))
     state = shifted(state, HOURS_NS)
     _state, (event,) = fold(state, tick(BEGIN_NS + HOURS_NS + NS, ClockChange(HOURS_NS)))
-    assert (event.type, event.body, event.is_derived) == ("clock_changed", ClockChange(HOURS_NS), True)
+    assert event.type == "clock_changed"
+    assert event.body == ClockChange(HOURS_NS)
+    assert event.is_derived is True
 
 
 def test_unreadable_clock_change_is_ignored() -> None:

@@ -23,12 +23,17 @@ def test_cluster_reset_starts_with_the_new_term() -> None:
     events = driver.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
     assert types(events) == ["state_change", "cluster_reset", "leader_lost"]
     assert summary(events[-2]).endswith("the term fell from 7 to 1, and the commit index from 5000 to 0")
-    assert (driver.state.term, driver.state.health.leader, list(driver.state.nodes)) == (1, None, ["node1", "node2"])
+    assert driver.state.term == 1
+    assert driver.state.health.leader is None
+    assert list(driver.state.nodes) == ["node1", "node2"]
     assert driver.commit_index == 0
-    assert (driver.state.health.leader_since_ns, driver.state.leaderships[0].until_ns) == (None, driver.now_ns)
+    assert driver.state.health.leader_since_ns is None
+    assert driver.state.leaderships[0].until_ns == driver.now_ns
     assert not any(member.is_lost for member in driver.state.health.members.values())
     driver.status("node1", "Leader", 2, 1, members=("node1", "node2"))
-    assert (driver.state.term, driver.state.health.leader, driver.commit_index) == (2, "node1", 1)
+    assert driver.state.term == 2
+    assert driver.state.health.leader == "node1"
+    assert driver.commit_index == 1
 
 
 def test_lower_term_of_one_node_is_not_a_cluster_reset() -> None:
@@ -37,7 +42,9 @@ def test_lower_term_of_one_node_is_not_a_cluster_reset() -> None:
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node3")
     driver.status("node3", term=1)
-    assert (driver.state.health.leader, driver.state.term, len(driver.state.nodes)) == ("node1", 5, 3)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.term == 5
+    assert len(driver.state.nodes) == 3
 
 
 def test_cluster_reset_is_one_event_for_all_nodes() -> None:
@@ -66,14 +73,16 @@ def test_cluster_reset_is_detected_when_no_node_reports_the_old_term() -> None:
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(5)
     driver.beat("node2", term=2, commit=6, but=("node3",))
-    assert (driver.state.term, driver.state.health.leader) == (2, "node2")
+    assert driver.state.term == 2
+    assert driver.state.health.leader == "node2"
     # After the reset, the high term of an isolated candidate is not another reset.
     driver.live("node3")
     driver.status("node3", "Candidate", 4, 6, leader="")
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(5)
     assert "leader_lost" not in types(driver.beat("node2", term=2, commit=7, but=("node3",)))
-    assert (driver.state.term, driver.state.health.leader) == (4, "node2")
+    assert driver.state.term == 4
+    assert driver.state.health.leader == "node2"
 
 
 def test_cluster_reset_is_detected_after_the_node_was_stopped() -> None:
@@ -81,7 +90,8 @@ def test_cluster_reset_is_detected_after_the_node_was_stopped() -> None:
     driver.status("gateway", "Leader", 9, 1_000, node="node1")
     driver.frame("gateway", "error", STOPPED)
     driver.status("gateway", "Follower", 2, 7, leader="node2", node="node1")
-    assert (driver.state.term, driver.state.health.leader) == (2, "node2")
+    assert driver.state.term == 2
+    assert driver.state.health.leader == "node2"
 
 
 def test_cluster_reset_is_detected_by_uptime_while_polling() -> None:
@@ -90,7 +100,9 @@ def test_cluster_reset_is_detected_by_uptime_while_polling() -> None:
     driver.rest("gateway", RestCall.STATUS, real_data("node1", "Leader", 9, 1_000, THREE) | {"uptime": "1h0m0s"})
     driver.wait(5)
     driver.rest("gateway", RestCall.STATUS, real_data("node1", "Leader", 2, 7, THREE) | {"uptime": "3s"})
-    assert (driver.state.term, driver.state.health.leader, driver.commit_index) == (2, "node1", 7)
+    assert driver.state.term == 2
+    assert driver.state.health.leader == "node1"
+    assert driver.commit_index == 7
     assert driver.state.leaderships[-1].term == 2
 
 
@@ -103,7 +115,8 @@ def test_cluster_reset_discards_the_lag() -> None:
     driver.wait(5)
     start_again(driver, "node1")
     driver.status("node1", "Leader", 1, 3)
-    assert (driver.state.term, driver.node("node2").lag) == (1, None)
+    assert driver.state.term == 1
+    assert driver.node("node2").lag is None
 
 
 def test_cluster_reset_keeps_past_leaderships() -> None:
@@ -120,7 +133,8 @@ def test_cluster_reset_keeps_past_leaderships() -> None:
 
 
 def test_a_restarted_demo_gateway_serves_another_cluster() -> None:
-    driver, four = FoldDriver(), (*THREE, "node4")
+    driver = FoldDriver()
+    four = (*THREE, "node4")
     driver.live(*four)
 
     def beat(boot: str, members: tuple[str, ...], commit: int) -> list[str]:
@@ -141,7 +155,8 @@ def test_a_restarted_demo_gateway_serves_another_cluster() -> None:
     driver.live(*THREE)
     events = [event for _second in range(10) for event in (*beat("b", THREE, 3 + _second), *driver.wait(1))]
     assert set(events) <= {"status", "gap", "leader_change"}
-    assert (list(driver.state.nodes), driver.commit_index) == (list(THREE), 12)
+    assert list(driver.state.nodes) == list(THREE)
+    assert driver.commit_index == 12
     assert not driver.state.open_incidents
 
 

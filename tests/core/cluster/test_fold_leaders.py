@@ -23,7 +23,9 @@ def test_three_reports_are_merged_with_one_leader_event() -> None:
     assert [item.role for item in driver.state.health.members.values()] == [Role.LEADER, Role.FOLLOWER, Role.FOLLOWER]
     assert not any(node.is_stale for node in driver.state.nodes.values())
     # Its election was not seen.
-    assert (driver.state.health.leader, driver.state.term, driver.state.health.leader_since_ns) == ("node1", 1, None)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.term == 1
+    assert driver.state.health.leader_since_ns is None
     assert types(driver.beat(commit=130)) == []
     assert driver.commit_index == 130
 
@@ -33,12 +35,14 @@ def test_election_is_one_leader_lost_and_one_leader_change() -> None:
     driver.wait(2)
     events = driver.frame("node1", "error", STOPPED)
     assert types(events) == ["error", "node_unreachable"]
-    assert (driver.state.health.leader, driver.state.health.members["node1"].is_lost) == (None, True)
+    assert driver.state.health.leader is None
+    assert driver.state.health.members["node1"].is_lost is True
     lost_ns = driver.now_ns
     driver.wait(1)
     events = driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
     assert types(events) == ["state_change", "term_change", "leader_lost"]
-    assert (events[1].node, events[1].body) == ("", TermChange(1, 2))
+    assert events[1].node == ""
+    assert events[1].body == TermChange(1, 2)
     events = driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
     assert types(events) == ["state_change", "leader_change"]
     change = events[1]
@@ -72,7 +76,8 @@ def test_isolated_candidate_with_a_high_term_does_not_depose_the_leader() -> Non
     assert types(events) == ["state_change", "term_change"]
     driver.wait(5)
     driver.beat(but=("node3",))
-    assert (driver.state.health.leader, driver.state.term) == ("node1", 9)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.term == 9
 
 
 def test_same_leader_in_a_later_term_is_a_leader_change() -> None:
@@ -96,7 +101,8 @@ def test_status_timeout_does_not_depose_the_leader() -> None:
         driver.beat(commit=100 + second, but=("node1",))
         driver.wait(5)
     assert driver.state.health.leader == "node1"
-    assert (driver.state.health.members["node1"].role, driver.node("node1").is_stale) == (Role.LEADER, True)
+    assert driver.state.health.members["node1"].role == Role.LEADER
+    assert driver.node("node1").is_stale is True
     for observer in THREE:
         driver.phase(observer, Phase.BACKOFF, Cause.SERVER_CLOSED)
     assert driver.state.health.leader == "node1"
@@ -124,15 +130,21 @@ def test_repeated_candidacy_is_in_a_later_term() -> None:
     driver = three_live()
     for term in (2, 3):
         driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Candidate", "term": term})
-    assert (driver.observer("node2").report.present_term, driver.state.term) == (3, 3)
+    assert driver.observer("node2").report.present_term == 3
+    assert driver.state.term == 3
 
 
 def test_follower_reports_the_leader_but_no_other_node() -> None:
     driver = FoldDriver("node2")
     driver.status("node2")
-    leader, members = driver.node("node1"), driver.state.health.members
-    assert (members["node1"].role, members["node3"].role) == (Role.LEADER, Role.UNKNOWN)
-    assert (leader.commit_index, leader.lag, leader.uptime_ns, leader.is_stale) == (None, None, None, True)
+    leader = driver.node("node1")
+    members = driver.state.health.members
+    assert members["node1"].role == Role.LEADER
+    assert members["node3"].role == Role.UNKNOWN
+    assert leader.commit_index is None
+    assert leader.lag is None
+    assert leader.uptime_ns is None
+    assert leader.is_stale is True
 
 
 def test_first_election_is_in_term_1() -> None:

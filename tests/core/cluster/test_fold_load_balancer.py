@@ -22,7 +22,8 @@ def test_values_of_another_node_are_not_given_to_the_last_one() -> None:
     driver.frame(ADDRESS, "uptime", {"current_uptime": "1s", "total_sessions": 2})
     driver.status(ADDRESS, node="node3")
     assert "node_restarted" not in types(driver.events)
-    assert (driver.node("node1").uptime_ns, driver.node("node3").uptime_ns) == (None, 10**9)
+    assert driver.node("node1").uptime_ns is None
+    assert driver.node("node3").uptime_ns == 10**9
     assert node_name_of(ADDRESS, driver.state) == ADDRESS
     reconnect(driver)
     assert [event.node for event in driver.frame(ADDRESS, "error", {"error": "disk"})] == [""]

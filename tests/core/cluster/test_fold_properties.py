@@ -66,7 +66,8 @@ def compare_roles(recording: list[Observation]) -> None:
     expected: dict[int, dict[str, tuple[Role, Reachability]]] = {}
     judged_again: set[int] = set()
     for observation in recording:
-        last_ns, (state, _) = state.now_ns, fold(state, observation)
+        last_ns = state.now_ns
+        (state, _) = fold(state, observation)
         if observation.kind is Kind.TICK and has_slept(state, state.now_ns):
             judged_again.add(last_ns)  # in place of the tick that was missed
         expected[state.now_ns] = {name: (item.role, item.reachability) for name, item in state.health.members.items()}
@@ -93,7 +94,9 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
     """Return ten minutes of three gateways with stopped nodes, lost connections and lost messages."""
     rng = random.Random(seed)
     seen: list[Observation] = []
-    term, leader, commit = 1, "node1", 0
+    term = 1
+    leader = "node1"
+    commit = 0
     running = set(MEMBERS[:3])
     epochs = dict.fromkeys(MEMBERS[:3], 1)
     seqs = dict.fromkeys(MEMBERS[:3], 0)
@@ -101,7 +104,8 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
         now_ns = (1_800_000_000 + second) * NS
         seen.append(tick(now_ns))
         if leader not in running and running:
-            leader, term = rng.choice(sorted(running)), term + 1
+            leader = rng.choice(sorted(running))
+            term = term + 1
         commit += rng.randrange(20) * (len(running) > 1)
         for node in MEMBERS[:3]:
             if rng.random() < 0.01:

@@ -72,9 +72,12 @@ def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(drive
     driver.text("a:1", "a orders", Kind.REST)
     other = driver.observer("b:1")
     assert other.other_cluster is not None
-    assert (other.other_cluster.value, other.report, other.freshness.is_stale) == ("billing", MemberReport(), True)
+    assert other.other_cluster.value == "billing"
+    assert other.report == MemberReport()
+    assert other.freshness.is_stale is True
     driver.text("b:1", "b orders", Kind.REST)
-    assert (driver.observer("b:1").other_cluster, driver.observer("b:1").freshness.is_stale) == (None, False)
+    assert driver.observer("b:1").other_cluster is None
+    assert driver.observer("b:1").freshness.is_stale is False
 
 
 def test_checkpoint_restores_the_memory_with_the_type_of_its_source(driver: FoldDriver) -> None:

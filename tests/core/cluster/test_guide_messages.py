@@ -37,7 +37,9 @@ def test_headline_begins_with_what_is_known(fields: dict[str, Any], headline: st
     guide.frame(GATEWAY, "status", guide.data | {"commit_index": 2000, "last_applied": 2000})
     guide.tick()
     health = guide.state.health
-    assert (health.level, health.headline, health.detail) == (Health.UNKNOWN, headline, detail)
+    assert health.level == Health.UNKNOWN
+    assert health.headline == headline
+    assert health.detail == detail
     assert headline_since_ns(guide.state, health) is None
 
 
@@ -68,7 +70,9 @@ def test_latency_is_valid_until_the_next_message() -> None:
     ]
     for rpc, stat, value_ms, last_s in expected:
         series = guide.latency(rpc, stat)
-        assert (series.values.tolist(), series.last_s, series.is_lasting) == ([value_ms], last_s, True)
+        assert series.values.tolist() == [value_ms]
+        assert series.last_s == last_s
+        assert series.is_lasting is True
         assert not len(series.breaks_s)
 
 
@@ -95,7 +99,8 @@ def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], N
 
 
 def test_metric_that_later_messages_lack_keeps_its_time_and_is_not_continued() -> None:
-    guide, queue = Guide(), {"queue": {"type": "gauge", "value": 3}}
+    guide = Guide()
+    queue = {"queue": {"type": "gauge", "value": 3}}
     guide.frame(GATEWAY, "custom_metrics", queue | {"idle": {"type": "gauge", "value": 1}} | EXAMPLES["custom_metrics"])
     sent_ns = guide.now_ns
     for _period in range(12):
@@ -157,7 +162,8 @@ def test_metrics_that_differ_only_in_labels_have_their_own_series(messages: list
 @pytest.mark.parametrize("gap_s", [1, 8, 60])
 @pytest.mark.parametrize("was_leader", [True, False])
 def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -> None:
-    leader, follower = {"state": "Leader", "leader": "node1"}, {"state": "Follower", "leader": "node2"}
+    leader = {"state": "Leader", "leader": "node1"}
+    follower = {"state": "Follower", "leader": "node2"}
     guide = Guide(**(leader if was_leader else follower))
     guide.events.clear()
     reconnect(guide, gap_s)
@@ -210,7 +216,8 @@ def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
     for _period in range(3):
         driver.frame(GATEWAY, "status", {key: value for key, value in EXAMPLES["status"].items() if key != "peers"})
         driver.wait(5)
-    assert (driver.state.health.level, driver.state.health.headline) == (Health.UNKNOWN, "node1 is leader in term 5")
+    assert driver.state.health.level == Health.UNKNOWN
+    assert driver.state.health.headline == "node1 is leader in term 5"
 
 
 @pytest.mark.parametrize("deletion", [None, {}, {"request_count": None}])

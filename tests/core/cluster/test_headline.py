@@ -35,7 +35,8 @@ def test_gateway_whose_login_was_once_refused_does_not_respond_when_it_falls_sil
     for period in range(6):
         driver.beat(commit=100 + period, but=THREE[2:] if period > 1 else ())
         driver.wait(5)
-    assert (driver.state.health.headline, driver.state.health.tolerance) == ("node3 is not responding", None)
+    assert driver.state.health.headline == "node3 is not responding"
+    assert driver.state.health.tolerance is None
 
 
 @pytest.mark.parametrize(("failed_s", "gone_s"), [(2, 2), (12, 5)])

@@ -36,9 +36,12 @@ def test_largest_group_is_the_cluster_whoever_responds_first(order: str, stray: 
             driver.wait(1)
         driver.wait(2)
     health = driver.state.health
-    assert (tuple(driver.state.members), health.leader, health.level) == (THREE, "node1", Health.DEGRADED)
+    assert tuple(driver.state.members) == THREE
+    assert health.leader == "node1"
+    assert health.level == Health.DEGRADED
     assert health.headline == "Another cluster responds at c"
-    assert (doubts(driver), driver.state.outages) == ([], ())
+    assert doubts(driver) == []
+    assert driver.state.outages == ()
 
 
 def test_stray_gateway_does_not_take_the_place_of_a_cluster_that_is_down() -> None:
@@ -59,7 +62,8 @@ def test_repaired_gateway_belongs_to_the_cluster_again_also_without_peers() -> N
         report(driver, gateway, node, members)
     assert [name for name, observer in driver.state.observers.items() if observer.other_cluster] == ["c"]
     driver.frame("c", "status", {"node_id": "node3", "state": "Follower", "term": 5, "leader": "node1"})
-    assert (driver.state.observers["c"].other_cluster, driver.state.observers["c"].node) == (None, "node3")
+    assert driver.state.observers["c"].other_cluster is None
+    assert driver.state.observers["c"].node == "node3"
 
 
 def test_missing_peers_prove_nothing() -> None:
@@ -76,8 +80,10 @@ def test_tunnel_that_leads_to_other_members_has_one_row_and_no_election() -> Non
             for gateway, node in zip("ab", members, strict=False):
                 report(driver, gateway, node, members)
             driver.wait(5)
-    assert (tuple(driver.state.members), driver.state.health.leader) == (STAGE, "stage1")
-    assert (doubts(driver), driver.state.outages) == (["unknown_members"], ())
+    assert tuple(driver.state.members) == STAGE
+    assert driver.state.health.leader == "stage1"
+    assert doubts(driver) == ["unknown_members"]
+    assert driver.state.outages == ()
     assert not {"peer_change", "fault"} & {row.type for row in rows_of(followed(driver.observations))}
 
 
@@ -116,10 +122,12 @@ def test_two_stray_gateways_outnumber_the_cluster_only_if_they_belong_together()
         report(driver, "a", "node1", THREE)
         report(driver, "b", "default1", ("default1",))
         report(driver, "c", "test1", ("test1", "test2"))
-        assert (tuple(driver.state.members), doubts(driver)) == (THREE, [])
+        assert tuple(driver.state.members) == THREE
+        assert doubts(driver) == []
         driver.wait(5)
     report(driver, "b", "test2", ("test1", "test2"))
-    assert (tuple(driver.state.members), doubts(driver)) == (("test1", "test2"), ["unknown_members"])
+    assert tuple(driver.state.members) == ("test1", "test2")
+    assert doubts(driver) == ["unknown_members"]
 
 
 def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
@@ -129,7 +137,8 @@ def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
     report(driver, "b", "default1", ("default1",))
     report(driver, "b", "test1", ("test1", "test2"))
     report(driver, "c", "test2", ("test1", "test2"))
-    assert (tuple(driver.state.members), doubts(driver)) == (("test1", "test2"), ["unknown_members"])
+    assert tuple(driver.state.members) == ("test1", "test2")
+    assert doubts(driver) == ["unknown_members"]
 
 
 def test_gateway_that_was_closed_no_longer_decides_which_cluster_this_is() -> None:

@@ -24,7 +24,8 @@ def message(count: int, average: float, low: float = 1, high: float = 200) -> Me
 
 def server(before: int = 0, digits: int = 15, window: int = 0) -> Iterator[Message]:
     """Yield 20 messages, 100 calls apart. A call takes about 2.5 ms, but 100 ms before message 10."""
-    rng, calls = random.Random(1), list[float]()
+    rng = random.Random(1)
+    calls = list[float]()
     for number in range(20):
         calls += [rng.uniform(0.9, 1.1) * (100 if number == 10 else 2.5) for _ in range(100)]
         covered = calls[-window:]

@@ -44,9 +44,11 @@ class Stored(msgspec.Struct):
 
 def share_skipped(observations: Iterable[Observation]) -> float:
     """Fold both ways, compare after each observation, and return the share of ticks that was not judged."""
-    state, skipped = ClusterState(), []
+    state = ClusterState()
+    skipped = []
     for observation in observations:
-        before, (state, events) = state, fold(state, observation)
+        before = state
+        (state, events) = fold(state, observation)
         if before.outdated is not Outdated.VERDICT:
             judged, expected = fold(replace(before, outdated=Outdated.VERDICT), observation)
             assert asdict(state.health) == asdict(judged.health)
@@ -59,14 +61,17 @@ def share_skipped(observations: Iterable[Observation]) -> float:
 
 def plain_cluster(seed: int, nodes: int, watched: int, writes: float, oddities: float) -> Iterator[Observation]:
     """Yield three minutes of the guide's messages. With the probability `oddities`, a status begins to be odd."""
-    rng, names = random.Random(seed), [f"node{number}" for number in range(1, nodes + 1)]
+    rng = random.Random(seed)
+    names = [f"node{number}" for number in range(1, nodes + 1)]
     phases = {node: rng.choice((0, rng.randrange(5))) for node in rng.sample(names, watched)}
     yield from (connection_observation(node, 1, START_NS, ConnectionChange(Phase.LIVE)) for node in phases)
-    written, odd = 1_000.0, dict[str, tuple[int, dict[str, Any]]]()
+    written = 1_000.0
+    odd = dict[str, tuple[int, dict[str, Any]]]()
     for second in range(1, 180):
         written += writes
         for place, node in enumerate(node for node, phase in phases.items() if second % 5 == phase):
-            index, at_ns = int(written), START_NS + second * NS + place * NS // 8 + rng.randrange(NS // 8)
+            index = int(written)
+            at_ns = START_NS + second * NS + place * NS // 8 + rng.randrange(NS // 8)
             if rng.random() < oddities:
                 odd[node] = second + rng.choice((1, 11, 31)), oddity(rng, index)
                 writes = rng.choice((writes, writes, 0, 0.1, 10))
@@ -192,7 +197,8 @@ def test_follower_that_only_catches_up_does_not_show_that_writes_work() -> None:
     before = driver.state.health.writes
     driver.status("node2", commit=450)
     driver.tick()
-    assert (before, driver.state.health.writes) == (Writes.WORKING, Writes.IDLE)
+    assert before == Writes.WORKING
+    assert driver.state.health.writes == Writes.IDLE
 
 
 @pytest.mark.slow

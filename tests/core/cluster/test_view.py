@@ -15,7 +15,9 @@ from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, p
 def test_healthy_cluster() -> None:
     health = report(watched(*THREE))
     assert health.text == "Healthy. node1 is leader. Writes work, and the cluster tolerates 1 failure."
-    assert (health.leader, health.term, health.tolerance) == ("node1", 1, 1)
+    assert health.leader == "node1"
+    assert health.term == 1
+    assert health.tolerance == 1
     assert {reason.level for reason in health.reasons} == {Health.HEALTHY}
 
 
@@ -27,7 +29,8 @@ def test_leader_alone_shows_the_whole_cluster() -> None:
 
 def test_follower_alone_shows_the_leader_and_nothing_about_the_others() -> None:
     health = report(watched("node2"), reporting=("node2",))
-    assert (health.level, health.leader) == (Health.UNKNOWN, "node1")
+    assert health.level == Health.UNKNOWN
+    assert health.leader == "node1"
     assert health.members["node3"].reachability is Reachability.UNKNOWN
 
 
@@ -55,14 +58,17 @@ def test_everything_is_unknown_after_the_reports_expire() -> None:
     assert driver.state.health.level is Health.HEALTHY
     driver.wait(2 * STATUS_PERIOD_S)
     health = viewed(driver).health
-    assert (health.level, health.leader, health.tolerance) == (Health.UNKNOWN, None, None)
+    assert health.level == Health.UNKNOWN
+    assert health.leader is None
+    assert health.tolerance is None
     assert health.detail == "No server is reporting. It is unknown whether writes work."
 
 
 def test_state_without_ticks_is_not_the_present() -> None:
     driver = watched(*THREE)
     health = assess(driver.state, driver.now_ns + 60 * NS)
-    assert (health.level, health.detail) == (Health.UNKNOWN, "No data: the last status is 1\xa0min old.")
+    assert health.level == Health.UNKNOWN
+    assert health.detail == "No data: the last status is 1\xa0min old."
 
 
 def test_failure_tolerance_is_known_if_it_cannot_depend_on_an_unknown_member() -> None:
@@ -85,7 +91,8 @@ def test_term_of_an_isolated_candidate_is_not_the_term_of_the_cluster() -> None:
         seen = {"node2": driver.now_ns // NS, "node3": since_s}
         driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
     health = viewed(driver).health
-    assert (health.leader, health.term) == ("node1", 1)
+    assert health.leader == "node1"
+    assert health.term == 1
     assert health.members["node3"].reachability is Reachability.PARTITIONED
 
 

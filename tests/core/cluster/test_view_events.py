@@ -19,7 +19,8 @@ def test_started_node_is_reachable_and_restarted() -> None:
     driver.beat(but=("node3",))
     assert types(driver.status("node3")) == ["node_reachable"]
     (_, restarted) = driver.frame("node3", "uptime", {"current_uptime": "2s"})
-    assert (restarted.body, restarted.after_ns) == (NodeRestarted("node3", 3600 * NS, 2 * NS), up_ns)
+    assert restarted.body == NodeRestarted("node3", 3600 * NS, 2 * NS)
+    assert restarted.after_ns == up_ns
     assert types(driver.frame("node3", "uptime", {"current_uptime": "12s"})) == ["uptime"]
     assert viewed(driver).nodes["node3"].uptime_ns == 12 * NS
 
@@ -30,7 +31,8 @@ def test_missing_role_change_is_inferred_and_a_pushed_one_is_not() -> None:
     assert types(driver.status("node2", "Candidate", 2, leader=None)) == []
     driver.wait(1)
     (_, derived) = driver.status("node2", "Follower", 2, leader=None)
-    assert (derived.type, derived.node) == ("state_change", "node2")
+    assert derived.type == "state_change"
+    assert derived.node == "node2"
     assert derived.body == StateChange("Candidate", "Follower", 2)
     assert [reported.text for reported in derived.evidence][-1] == derived.observation.text
     assert len(derived.evidence) == 2
@@ -52,7 +54,9 @@ def test_snapshot_is_inferred_from_a_status() -> None:
     driver.frame("node1", "snapshot", {"index": 50, "term": 1, "size_bytes": 10, "duration_ms": 1})
     assert types(driver.frame("node1", "status", {**data, "snapshot_last": 50})) == []
     (_, derived) = driver.frame("node1", "status", {**data, "snapshot_last": 90})
-    assert (derived.type, derived.node, len(derived.evidence)) == ("snapshot", "node1", 2)
+    assert derived.type == "snapshot"
+    assert derived.node == "node1"
+    assert len(derived.evidence) == 2
 
 
 def test_isolated_old_leader_does_not_affect_the_interval_of_the_election() -> None:

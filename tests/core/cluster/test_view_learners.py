@@ -37,7 +37,8 @@ def test_learner_does_not_count_for_quorum_and_failure_tolerance() -> None:
     health = viewed(driver).health
     assert health.members["node4"].role is Role.LEARNER
     assert health.votes == Votes(left=3, voters=3, quorum=2)
-    assert (health.level, health.tolerance) == (Health.HEALTHY, 1)
+    assert health.level == Health.HEALTHY
+    assert health.tolerance == 1
 
 
 def test_learner_that_becomes_a_voter_counts_for_the_quorum() -> None:
@@ -50,7 +51,9 @@ def test_learner_that_becomes_a_voter_counts_for_the_quorum() -> None:
     assert message_summary(promotion) == "Learner → Follower, term 1"
     health = viewed(driver).health
     assert health.votes == Votes(left=4, voters=4, quorum=3)
-    assert (health.level, health.tolerance, health.members["node4"].role) == (Health.HEALTHY, 1, Role.FOLLOWER)
+    assert health.level == Health.HEALTHY
+    assert health.tolerance == 1
+    assert health.members["node4"].role == Role.FOLLOWER
 
 
 def test_learner_without_status_cannot_be_the_leader_that_no_node_names() -> None:
@@ -72,11 +75,10 @@ def test_lost_learner_is_degraded_and_writes_tolerate_as_many_failures_as_before
     beat(driver, lost=("node4",))
     driver.wait(1)
     health = viewed(driver).health
-    assert (health.members["node4"].role, health.members["node4"].reachability) == (
-        Role.LEARNER,
-        Reachability.UNREACHABLE,
-    )
-    assert (health.level, health.tolerance) == (Health.DEGRADED, 1)
+    assert health.members["node4"].role == Role.LEARNER
+    assert health.members["node4"].reachability == Reachability.UNREACHABLE
+    assert health.level == Health.DEGRADED
+    assert health.tolerance == 1
     assert "incident" in types(driver.events)
 
 
@@ -89,7 +91,8 @@ def test_running_learner_does_not_replace_a_lost_voter() -> None:
     beat(driver, lost=lost)
     driver.wait(1)
     health = viewed(driver).health
-    assert (health.level, health.writes) == (Health.CRITICAL, Writes.STOPPED)
+    assert health.level == Health.CRITICAL
+    assert health.writes == Writes.STOPPED
     assert "outage" in types(driver.events)
 
 

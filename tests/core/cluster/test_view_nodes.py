@@ -45,12 +45,14 @@ def test_node_without_new_measurements_has_no_latency() -> None:
 
 def test_lag_needs_statuses_of_the_same_period() -> None:
     driver = three_live()
-    assert (viewed(driver).nodes["node1"].lag, viewed(driver).nodes["node2"].lag) == (None, 0)
+    assert viewed(driver).nodes["node1"].lag is None
+    assert viewed(driver).nodes["node2"].lag == 0
     driver.wait(5)
     driver.status("node1", "Leader", commit=150)
     assert viewed(driver).nodes["node2"].lag == 0
     driver.status("node2", commit=147)
-    assert (viewed(driver).nodes["node2"].lag, viewed(driver).nodes["node2"].lag_ns) == (3, driver.now_ns)
+    assert viewed(driver).nodes["node2"].lag == 3
+    assert viewed(driver).nodes["node2"].lag_ns == driver.now_ns
     driver.wait(3)
     driver.status("node3", commit=160)
     assert viewed(driver).nodes["node3"].lag == 0
@@ -64,9 +66,11 @@ def test_lag_is_kept_until_the_next_report() -> None:
     reported_ns = driver.now_ns
     driver.wait(5)
     lead(driver)
-    assert (viewed(driver).nodes["node3"].lag, viewed(driver).nodes["node3"].lag_ns) == (10, reported_ns)
+    assert viewed(driver).nodes["node3"].lag == 10
+    assert viewed(driver).nodes["node3"].lag_ns == reported_ns
     driver.frame("node1", "latency", latency(peer("node3", reachable=False)))
-    assert (viewed(driver).nodes["node3"].lag, viewed(driver).nodes["node3"].lag_ns) == (None, None)
+    assert viewed(driver).nodes["node3"].lag is None
+    assert viewed(driver).nodes["node3"].lag_ns is None
 
 
 def test_node_has_its_uptime_history() -> None:
@@ -83,7 +87,9 @@ def test_go_gateway_status_has_the_latest_snapshot() -> None:
     driver.real_status("node1", "Leader", 6, snapshot={"has_snapshot": True, **taken})
     reported = viewed(driver).nodes["node1"].snapshot
     assert reported is not None
-    assert (reported.value.index, reported.value.term, reported.value.size_bytes) == (90, 5, 7)
+    assert reported.value.index == 90
+    assert reported.value.term == 5
+    assert reported.value.size_bytes == 7
 
 
 def test_gateway_restart_discards_old_measurements() -> None:
@@ -102,7 +108,9 @@ def test_gateway_restart_discards_old_measurements() -> None:
     assert viewed(driver).nodes["node1"].snapshot is None
     assert viewed(driver).nodes["node1"].uptime_ns is None
     now = driver.observer("node1")
-    assert (now.report.latency, now.report.contacts, now.report.metrics) == (None, None, None)
+    assert now.report.latency is None
+    assert now.report.contacts is None
+    assert now.report.metrics is None
 
 
 def test_rest_responses_update_the_state_without_events() -> None:
@@ -131,7 +139,8 @@ def test_raft_disabled_needs_the_right_rest_error() -> None:
         driver.rest("node1", RestCall.STATUS, "Raft not enabled", status=503)
         reported = driver.observer("node1").raft_disabled
         assert reported is not None
-        assert (reported.value, reported.at_ns) == ("Raft not enabled", since_ns)
+        assert reported.value == "Raft not enabled"
+        assert reported.at_ns == since_ns
         driver.wait(1)
     driver.status("node1", "Leader")
     assert driver.observer("node1").raft_disabled is None

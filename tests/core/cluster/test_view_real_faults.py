@@ -46,7 +46,8 @@ def test_writes_from_before_a_stall_or_a_restart_prove_nothing(name: str, since_
 
 def test_last_responses_of_killed_followers_do_not_make_the_cluster_healthy() -> None:
     recording = read_recording(RECORDINGS / f"go-both-followers-killed{SUFFIX}")
-    kill, rows = recording.truth.faults[0], replay(recording.observations, recording.zero_ns)
+    kill = recording.truth.faults[0]
+    rows = replay(recording.observations, recording.zero_ns)
     assert {row.level for row in rows if kill.since + 2 < row.at < kill.until} == {"unknown", "critical"}
 
 

@@ -18,5 +18,6 @@ def test_retention_settings_are_applied() -> None:
 
 def test_nothing_is_deleted_for_age_or_size_if_the_settings_are_invalid() -> None:
     limits = retention_limits(RecordingSettings(free_gb=4), is_valid=False)
-    assert (limits.age_s, limits.free_bytes) == (math.inf, 4 * GIB)
+    assert limits.age_s == math.inf
+    assert limits.free_bytes == 4 * GIB
     assert limits.size_bytes > 10**18

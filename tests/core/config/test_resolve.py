@@ -71,7 +71,8 @@ async def test_url_with_username_prompts_for_password(user: User) -> None:
     found = await user.find("localhost:8080", username="ops")
     assert found.name == "localhost:8080"
     assert found.address.http_url("") == "http://localhost:8080"
-    assert (found.credentials.username, found.credentials.password) == ("ops", "typed")
+    assert found.credentials.username == "ops"
+    assert found.credentials.password == "typed"
     assert user.questions == ["Password for ops at localhost:8080:"]
 
 
@@ -79,10 +80,13 @@ async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
     user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
     found = await user.find("Production")
-    assert (found.name, found.environment, found.topics) == ("Production", "PROD", frozenset({Topic.STATUS}))
+    assert found.name == "Production"
+    assert found.environment == "PROD"
+    assert found.topics == frozenset({Topic.STATUS})
     assert found.address.host_and_port == "raft.example.com:8443"
     assert found.opaque_token_life_s == 60.0
-    assert (found.credentials.username, found.credentials.password) == ("ops", "kept")
+    assert found.credentials.username == "ops"
+    assert found.credentials.password == "kept"
     assert user.questions == []
 
 
@@ -110,14 +114,16 @@ async def test_saved_password_is_not_used_for_another_user(user: User) -> None:
     user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
     found = await user.find("Production", username="guest")
-    assert (found.credentials.username, found.credentials.password) == ("guest", "typed")
+    assert found.credentials.username == "guest"
+    assert found.credentials.password == "typed"
 
 
 @pytest.mark.parametrize("username", ["", "ops"])
 async def test_token_without_password(user: User, tmp_path: Path, username: str) -> None:
     user.environment["HELIOS_TOKEN"] = "t1"
     found = await user.find("localhost:8080", username=username)
-    assert (found.credentials.token, found.credentials.has_login) == ("t1", False)
+    assert found.credentials.token == "t1"
+    assert found.credentials.has_login is False
     file = tmp_path / "token"
     file.write_text("t2\n")
     found = await user.find("localhost:8080", username=username, token_file=file)
@@ -155,7 +161,9 @@ async def test_the_tls_server_name_comes_from_the_option_or_the_saved_cluster(us
 async def test_token_and_password_together(user: User) -> None:
     user.environment |= {"HELIOS_TOKEN": "t1", "HELIOS_PASSWORD": "p1"}
     found = (await user.find("localhost:8080", username="ops")).credentials
-    assert (found.username, found.password, found.token) == ("ops", "p1", "t1")
+    assert found.username == "ops"
+    assert found.password == "p1"
+    assert found.token == "t1"
     assert (await user.find("localhost:8080")).credentials.token == "t1"
 
 
@@ -236,7 +244,8 @@ async def test_invalid_profiles_file_does_not_affect_urls(user: User) -> None:
 
 
 async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_path: Path) -> None:
-    empty, binary = tmp_path / "empty", tmp_path / "binary"
+    empty = tmp_path / "empty"
+    binary = tmp_path / "binary"
     empty.write_text("\nhunter2")
     binary.write_bytes(b"\xff\xfe\x00")
     for path, words in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "is not a text file")):
@@ -286,7 +295,9 @@ async def test_saved_cluster_with_several_gateways_and_login_path(user: User) ->
     )
     found = await user.find("Production")
     assert [address.name for address in found.addresses] == ["a.example.com:443", "b.example.com:8443"]
-    assert (found.name, found.saved_id, found.login_path) == ("Production", "prod", "/api/auth/login")
+    assert found.name == "Production"
+    assert found.saved_id == "prod"
+    assert found.login_path == "/api/auth/login"
 
 
 async def test_error_names_the_invalid_gateway(user: User) -> None:
@@ -316,14 +327,16 @@ async def test_variables_of_etcdctl_apply_to_a_pasted_endpoint(user: User, caplo
     assert not (await user.find("http://one:2379")).skips_verify
     assert not caplog.text
     found = await user.find("one:2379")
-    assert (str(found.address), found.skips_verify) == ("etcds://one:2379", True)
+    assert str(found.address) == "etcds://one:2379"
+    assert found.skips_verify is True
     assert "not verified" in caplog.text
 
 
 async def test_skipped_verification_and_metrics_port_come_from_the_saved_cluster(user: User) -> None:
     user.saved_clusters.save(replace(PROD, insecure_skip_tls_verify=True, metrics_port=9090))
     found = await user.find("Production")
-    assert (found.skips_verify, found.metrics_port) == (True, 9090)
+    assert found.skips_verify is True
+    assert found.metrics_port == 9090
     assert (await user.find("Production", metrics_port=2381)).metrics_port == 2381
 
 

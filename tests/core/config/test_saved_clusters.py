@@ -316,7 +316,8 @@ def test_a_group_is_ignored_and_stays_in_the_file(tmp_path: Path) -> None:
 
 
 async def test_undo_restores_the_exact_text_and_the_secrets_one_by_one(tmp_path: Path) -> None:
-    saved_clusters, secrets = write(tmp_path, THREE), Secrets(lambda: None)
+    saved_clusters = write(tmp_path, THREE)
+    secrets = Secrets(lambda: None)
     prod, stage, dev = saved_clusters.list()
     await secrets.set("prod", "password", "hush")
     trash = Trash(saved_clusters, secrets)
@@ -325,7 +326,8 @@ async def test_undo_restores_the_exact_text_and_the_secrets_one_by_one(tmp_path:
     assert await secrets.get("prod", "password") is None
     assert "hush" not in repr(vars(trash))
     await trash.undo()
-    assert (saved_clusters.list(), trash.last) == ((stage, dev), prod)
+    assert saved_clusters.list() == (stage, dev)
+    assert trash.last == prod
     for _again in range(2):
         await trash.undo()
         assert saved_clusters.path.read_text("utf-8") == THREE
@@ -343,7 +345,8 @@ async def test_undo_keeps_later_changes(tmp_path: Path) -> None:
 
 
 async def test_undo_gives_no_password_to_a_new_cluster_with_the_same_id(tmp_path: Path) -> None:
-    saved_clusters, secrets = write(tmp_path, THREE), Secrets(lambda: None)
+    saved_clusters = write(tmp_path, THREE)
+    secrets = Secrets(lambda: None)
     prod, *_others = saved_clusters.list()
     await secrets.set("prod", "password", "hush")
     trash = Trash(saved_clusters, secrets)

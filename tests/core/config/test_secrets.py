@@ -136,7 +136,8 @@ async def test_service_gets_its_secrets_from_systemd(monkeypatch: pytest.MonkeyP
     [("etcd://db", "", False), ("ssh://cp1", "", False), ("etcd://db", "ada", True), ("https://gw", "", True)],
 )
 async def test_keyring_is_opened_only_for_a_login(address: str, username: str, is_opened: bool, tmp_path: Path) -> None:
-    backend, saved_clusters = _FakeKeyring(), SavedClusters(tmp_path)
+    backend = _FakeKeyring()
+    saved_clusters = SavedClusters(tmp_path)
     saved = SavedCluster(id="orders", name="orders", addresses=(address,), username=username)
     saved_clusters.save(saved)
     secrets = Secrets(lambda: backend)
@@ -147,7 +148,9 @@ async def test_keyring_is_opened_only_for_a_login(address: str, username: str, i
 
 @pytest.mark.parametrize("is_answered", [True, False])
 async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    backend, unlocked, text = _FakeKeyring(), threading.Event(), list[str]()
+    backend = _FakeKeyring()
+    unlocked = threading.Event()
+    text = list[str]()
     secrets = Secrets(lambda: backend)
     await secrets.set("prod", "token", "t")
 
@@ -168,7 +171,9 @@ async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, mo
 
 
 async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPatch) -> None:
-    backend, unlocked, text = _FakeKeyring(), threading.Event(), list[str]()
+    backend = _FakeKeyring()
+    unlocked = threading.Event()
+    text = list[str]()
     backend.saved["helios-desktop", "prod/token"] = "t"
     secrets = Secrets(lambda: backend if unlocked.wait() else None)
     secrets.warn = text.append
@@ -185,8 +190,10 @@ async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize("error", [None, RuntimeError("the user closed the prompt")])
 async def test_failed_delete_is_reported_but_a_missing_secret_is_not(error: Exception | None) -> None:
-    backend, text = _FakeKeyring(), list[str]()
+    backend = _FakeKeyring()
+    text = list[str]()
     secrets = Secrets(lambda: backend)
-    secrets.warn, backend.error = text.append, error
+    secrets.warn = text.append
+    backend.error = error
     await secrets.delete("prod", "token")
     assert any("“prod”" in sentence for sentence in text) is (error is not None)

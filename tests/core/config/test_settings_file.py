@@ -67,7 +67,9 @@ def test_a_missing_file_has_default_settings(tmp_path: Path) -> None:
 
 def test_a_file_edited_by_hand_is_read(tmp_path: Path) -> None:
     settings, mistakes = write(tmp_path, BY_HAND).read()
-    assert (settings.window.theme, settings.window.times, settings.recording.keep_days) == ("dark", "local", 90)
+    assert settings.window.theme == "dark"
+    assert settings.window.times == "local"
+    assert settings.recording.keep_days == 90
     assert not mistakes
 
 
@@ -159,7 +161,8 @@ def test_a_file_in_place_of_the_folder_is_reported(tmp_path: Path) -> None:
 def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
     (tmp_path / "settings.toml").write_bytes(b"[window]\n# caf\xe9\n")
     settings, (mistake,) = SettingsFile(tmp_path).read()
-    assert (settings, mistake.line) == (Settings(), 2)
+    assert settings == Settings()
+    assert mistake.line == 2
 
 
 @pytest.mark.slow
@@ -233,10 +236,13 @@ def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
         list(programs.map(lambda change: SettingsFile(tmp_path).put(*change), changes))
     settings, mistakes = SettingsFile(tmp_path).read()
     assert not mistakes
-    assert (settings.window.theme, settings.window.times) == ("dark", "utc")
-    assert (settings.window.reopen, settings.recording.keep_days) == (False, 90)
+    assert settings.window.theme == "dark"
+    assert settings.window.times == "utc"
+    assert settings.window.reopen is False
+    assert settings.recording.keep_days == 90
 
 
 def test_a_removed_setting_is_reported_and_the_others_apply(tmp_path: Path) -> None:
     settings, (mistake,) = write(tmp_path, '[window]\nreduce_motion = true\ntheme = "dark"\n').read()
-    assert (settings.window.theme, mistake.line) == ("dark", 2)
+    assert settings.window.theme == "dark"
+    assert mistake.line == 2

@@ -120,7 +120,9 @@ def test_frames_have_the_original_text(tmp_path: Path) -> None:
     path = tmp_path / "out"
     assert write(path, EventSource(tmp_path / "journal"), Format.FRAMES) == 2
     head, first, second = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
-    assert (head["observations"], head["by_kind"], head["time_zone"]) == (2, {"frame": 2}, "UTC")
+    assert head["observations"] == 2
+    assert head["by_kind"] == {"frame": 2}
+    assert head["time_zone"] == "UTC"
     assert "events" not in head
     assert first["text"] == "{broken"
     assert second == {
@@ -262,7 +264,8 @@ def test_check_writable_changes_nothing(tmp_path: Path) -> None:
 
 @posix_files
 def test_links_and_permissions_are_kept(tmp_path: Path, many: list[Event]) -> None:
-    real, link = tmp_path / "real", tmp_path / "link"
+    real = tmp_path / "real"
+    link = tmp_path / "link"
     real.write_text("old")
     real.chmod(0o640)
     link.symlink_to(real)
@@ -292,7 +295,8 @@ def test_export_does_not_overwrite_its_source(recording: Path, tmp_path: Path, e
 
 
 def test_export_does_not_overwrite_an_open_recording(recording: Path, tmp_path: Path) -> None:
-    live, lock = tmp_path / "live.helios", WriterLock(tmp_path / "live.helios")
+    live = tmp_path / "live.helios"
+    lock = WriterLock(tmp_path / "live.helios")
     live.write_text("recorded by another")
     assert lock.acquire()
     with pytest.raises(ExportError, match="is being written by another process"):

@@ -113,7 +113,8 @@ def test_json_line_has_no_line_break() -> None:
 def test_csv_has_one_time_with_its_zone() -> None:
     event = Event("term_change", 1_720_000_000 * 10**9 + 5, "", "o", "", TermChange(1, 2), tick(0))
     row = row_of(csv_line(event_row(0, event), event, ZoneInfo("Europe/Berlin")))
-    assert (row["time"], row["time_zone"]) == ("2024-07-03 11:46:40.000", "UTC+02:00")
+    assert row["time"] == "2024-07-03 11:46:40.000"
+    assert row["time_zone"] == "UTC+02:00"
 
 
 @pytest.mark.parametrize(
@@ -142,7 +143,8 @@ def test_markdown_escapes_markup_from_a_server() -> None:
 def test_subscription_is_about_the_cluster_and_not_about_a_server() -> None:
     event = Event("subscription", 0, "", "node1", "", Gap("", "topic_off", 0, topic=Topic.LATENCY), tick(0))
     row = row_of(csv_line(event_row(0, event), event, UTC))
-    assert (row["node"], row["summary"]) == ("cluster", "Subscription turned off: Latency.")
+    assert row["node"] == "cluster"
+    assert row["summary"] == "Subscription turned off: Latency."
 
 
 def test_negative_number_is_no_formula_but_such_a_text_is() -> None:

@@ -27,7 +27,8 @@ from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 def lines_of(recording: Path, file_format: Format, query: Query) -> list[str]:
     """Return the lines of the exported file, without its header."""
-    path, request = recording.with_name("out"), ExportRequest(file_format, 0, query)
+    path = recording.with_name("out")
+    request = ExportRequest(file_format, 0, query)
     write_export(path, EventSource(recording), request, progress=lambda _done: None)
     return (
         path.read_text("utf-8")
@@ -61,7 +62,8 @@ def test_each_message_that_is_not_periodic_is_in_each_format_once_and_in_order(s
 
 @pytest.mark.slow
 def test_outage_has_its_duration_and_our_time(tmp_path: Path) -> None:
-    query, path = Query(frozenset({RowKind.OUTAGES})), tmp_path / "a.journal"
+    query = Query(frozenset({RowKind.OUTAGES}))
+    path = tmp_path / "a.journal"
     with journal_of(read_recording(RECORDINGS / "etcd-5.json.xz").observations, path) as reader:
         (outage,) = rows_of(read_timeline(reader), query)
     assert outage.duration
@@ -69,6 +71,7 @@ def test_outage_has_its_duration_and_our_time(tmp_path: Path) -> None:
         (line,) = lines_of(path, file_format, query)
         assert plain_numbers(outage.duration) in line.replace("\\", "")
     record = json.loads(lines_of(path, Format.EVENTS, query)[0])
-    assert (record["timestamp"], record["received_at"]) == (None, format_timestamp(outage.at_ns))
+    assert record["timestamp"] is None
+    assert record["received_at"] == format_timestamp(outage.at_ns)
     assert record["duration_s"] == record["data"]["outage_s"][0] > 16
     assert "timestamp" not in lines_of(path, Format.LOG, query)[0]

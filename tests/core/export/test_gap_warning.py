@@ -25,7 +25,8 @@ def test_reason_is_one_line_in_words(reason: str, text: str) -> None:
 
 
 def test_first_gap_is_the_earliest_in_which_data_is_missing() -> None:
-    replayed, disconnected = Gap("n1", "disconnected", NS, 2 * NS, lost=0), Gap("n1", "disconnected", 3 * NS)
+    replayed = Gap("n1", "disconnected", NS, 2 * NS, lost=0)
+    disconnected = Gap("n1", "disconnected", 3 * NS)
     meta = ExportMeta("Test", (), 0, gaps=(replayed, disconnected), unrecorded=(MissingSpan(4 * NS, 5 * NS, DELETED),))
     assert gap_warning(meta, UTC).startswith(
         "The export has 2 gaps, the first at 1970-01-01 00:00:03 (n1: no connection)."

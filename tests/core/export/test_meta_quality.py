@@ -36,7 +36,8 @@ def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> No
     driver.live("node1")
     driver.beat()
     driver.wait(60)
-    whole, part = tmp_path / "whole.helios", tmp_path / "part.helios"
+    whole = tmp_path / "whole.helios"
+    part = tmp_path / "part.helios"
     record(whole, driver.observations)
     save(whole, part, driver.now_ns, since_ns=driver.now_ns - 20 * NS)
     for path, gaps in ((whole, 1), (part, 0)):

@@ -305,7 +305,8 @@ def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
 def test_notes_are_listed(tmp_path: Path) -> None:
     driver = three_live()
     play_seconds(driver, 30)
-    path, start_ns = record(tmp_path / "notes.helios", driver.observations), START_S * NS
+    path = record(tmp_path / "notes.helios", driver.observations)
+    start_ns = START_S * NS
     add_note(path, Note(1, start_ns + 5 * NS, None, None, "why <now>?\nunclear", start_ns))
     add_note(path, Note(2, start_ns + 2 * NS, start_ns + 9 * NS, None, "", start_ns))
     add_note(path, Note(3, start_ns - 90 * NS, None, None, "before it", start_ns))
@@ -353,7 +354,8 @@ def test_progress_rises_to_one(stopped: Path) -> None:
     shares: list[float] = []
     report(stopped, progress=shares.append)
     assert shares == sorted(shares)
-    assert (shares[0] < 0.5, shares[-1]) == (True, 1.0)
+    assert (shares[0] < 0.5) is True
+    assert shares[-1] == 1.0
 
 
 @pytest.mark.slow

@@ -172,7 +172,8 @@ def test_times_without_writes_and_with_only_logs_are_named() -> None:
 
 
 def test_worst_measurements_name_their_members() -> None:
-    keys, store = {graph.title: key for key, graph in GRAPHS.items()}, SeriesStore()
+    keys = {graph.title: key for key, graph in GRAPHS.items()}
+    store = SeriesStore()
     measured = {"Log syncs": (9, 2, 2), "WAL fsync p99": (4, 300, 6), "Backend commit p99": (7, 3, 5)}
     samples = {SeriesKey("rpc_range", "append_entries", "avg"): 900}
     for title, values in measured.items():
@@ -199,7 +200,8 @@ def test_worst_measurements_name_their_members() -> None:
 
 
 def test_check_needs_the_data_of_every_member() -> None:
-    cluster, is_checked = PolledCluster(calm_s=2), []
+    cluster = PolledCluster(calm_s=2)
+    is_checked = []
     for name in "abc":
         cluster.present_certificate(name, 300)
         is_checked.append("Certificate expires" in said(checked(cluster.state), "Other checks"))

@@ -115,7 +115,9 @@ def test_bar_does_not_claim_the_time_of_an_earlier_term() -> None:
 
 
 def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
-    series, store, curves = Series(), SeriesStore(), Curves(SPAN, ["commit_rate"])
+    series = Series()
+    store = SeriesStore()
+    curves = Curves(SPAN, ["commit_rate"])
     for time_s, value in (10, 30), (25, 20), (32, 14), (80, 5):
         series.append(time_s, value, origin="", is_after_gap=False)
     store.put(SeriesKey("commit_rate", "", "value", ""), series)
@@ -175,7 +177,8 @@ def store_of(time_s: float, *keys: SeriesKey) -> SeriesStore:
 
 
 def test_lines_are_limited_in_number_and_end_with_their_run() -> None:
-    curves, keys = Curves(SPAN, ["lag"]), [SeriesKey("lag", f"n{number}", "value") for number in range(MAX_CURVES + 1)]
+    curves = Curves(SPAN, ["lag"])
+    keys = [SeriesKey("lag", f"n{number}", "value") for number in range(MAX_CURVES + 1)]
     for time_s in 10, 11, 12, 13:
         curves.add(store_of(time_s, *keys), curves.span[1], is_new_run=time_s == 12)
     ((_shown, lines),) = curves.graphs(ClusterState())
@@ -186,7 +189,8 @@ def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
     curves = Curves(SPAN, ["latency"])
     curves.add(store_of(10, SeriesKey("rpc_range", "append_entries", "max")), curves.span[1])
     drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
-    assert ([line.name for line in drawn.lines], drawn.extreme) == (["max"], "")
+    assert [line.name for line in drawn.lines] == ["max"]
+    assert drawn.extreme == ""
 
 
 def test_lane_of_faults_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
@@ -210,7 +214,8 @@ def server_with_totals() -> Guide:
 
 
 def test_totals_are_drawn_as_the_mean_in_the_colour_of_each_sender() -> None:
-    guide, colours = server_with_totals(), member_colours(["a", "b"])
+    guide = server_with_totals()
+    colours = member_colours(["a", "b"])
     span = guide.observations[0].received_ns, guide.now_ns
     curves = Curves(span, ["latency"])
     curves.add(guide.series, curves.span[1])
@@ -241,7 +246,8 @@ def test_usually_is_that_of_the_row_and_nothing_is_claimed_after_a_lost_connecti
 
 @pytest.mark.parametrize(("peak_ms", "has_limit"), [(300, True), (50, False)])
 def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_limit: bool) -> None:
-    store, curves = SeriesStore(), Curves(SPAN, ["wal_fsync"])
+    store = SeriesStore()
+    curves = Curves(SPAN, ["wal_fsync"])
     for node, values in (("a", [2] * 30), ("b", [8] * 29 + [peak_ms])):
         series = Series()
         for time_s, value in enumerate(values, 1):
@@ -252,7 +258,8 @@ def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_li
     assert re.findall(r"[\d.]+", f"{drawn.extreme} {drawn.usual}") == [str(peak_ms), "8"]
     assert (drawn.threshold is not None) is has_limit
     in_incident = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (25 * NS, 35 * NS), ("b",))
-    assert (in_incident.extreme, in_incident.usual) == (drawn.extreme, drawn.usual)
+    assert in_incident.extreme == drawn.extreme
+    assert in_incident.usual == drawn.usual
 
 
 def test_calm_cluster_has_an_empty_lane_of_faults() -> None:

@@ -46,7 +46,8 @@ def summary_of(*incidents: Incident) -> RangeSummary:
 
 
 def test_longest_outage_is_the_title() -> None:
-    short, long = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4)), Outage((ns(400), ns(401)), ns(440), ns(441))
+    short = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4))
+    long = Outage((ns(400), ns(401)), ns(440), ns(441))
     found = summary_of(
         incident("partitioned", "node1", 130, 489, outages=(short,), ending=Ending.RECOVERED),
         incident("stopped", "node2", 400),
@@ -88,7 +89,8 @@ def test_without_any_leader_nothing_is_claimed() -> None:
 
 
 def test_lost_data_is_the_title_even_if_another_fault_lasts() -> None:
-    lost, stopped = incident("data_lost", "", 100, 110), incident("stopped", "node2", 120)
+    lost = incident("data_lost", "", 100, 110)
+    stopped = incident("stopped", "node2", 120)
     assert headline(summary_of(replace(stopped, faults=(*lost.faults, *stopped.faults))))[0] == "Data was lost"
 
 
@@ -109,7 +111,8 @@ def test_one_of_two_incidents_decides_the_headline(cause: str, more: dict[str, A
 
 
 def test_worst_danger_to_the_data_is_the_title() -> None:
-    lost, stopped = incident("data_lost", "", 100, 110), incident("stopped", "node2", 100, 120)
+    lost = incident("data_lost", "", 100, 110)
+    stopped = incident("stopped", "node2", 100, 120)
     found = summary_of(replace(stopped, faults=(*lost.faults, *stopped.faults)), incident("data_differs", "", 200, 210))
     assert headline(found)[0] == "Data was lost"
 

@@ -20,7 +20,10 @@ from tests.support.reports import record
 def peak_bytes(path: Path, observations: int) -> int:
     """Return the peak memory use of a report with this number of observations."""
     if not path.exists():
-        driver, leader, term, beats = three_live(), "node1", 1, 0
+        driver = three_live()
+        leader = "node1"
+        term = 1
+        beats = 0
         while len(driver.observations) < observations:
             beats += 1
             if beats % 200 == 0:

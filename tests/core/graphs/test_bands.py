@@ -24,8 +24,11 @@ def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
     seen_ns = guide.now_ns
     guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
     guide.run(30)
-    (band,), (outage,) = bands_of(guide.state), guide.state.outages
-    assert (band.until_ns - band.since_ns, band.until_ns, band.proved_ns) == (outage.longest_ns, seen_ns, None)
+    (band,) = bands_of(guide.state)
+    (outage,) = guide.state.outages
+    assert band.until_ns - band.since_ns == outage.longest_ns
+    assert band.until_ns == seen_ns
+    assert band.proved_ns is None
     assert band.text == outage.phrase
 
 

@@ -24,7 +24,8 @@ from tests.support.fold_driver import FoldDriver, three_live
 def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
     live = FakeCluster()
     live.go_live()
-    series, book = Series(), live.monitor.series
+    series = Series()
+    book = live.monitor.series
     key = SeriesKey(kind, next(iter(GRAPHS)) if kind == "measured" else "", "value")
     book.put(key, series)
     graphs = [*standard_graphs(), *measured_graphs(book.keys()), *metric_graphs(book.keys(), live.monitor.state)]
@@ -36,23 +37,23 @@ def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
 def test_graph_of_a_rule_is_offered_only_if_it_has_a_series(name: str) -> None:
     (graph,) = measured_graphs([SeriesKey("measured", name, "value", "10.0.0.1:2379")])
     declared = GRAPHS[name]
-    assert (graph.key, graph.quantity.unit, graph.threshold) == (name, declared.unit, declared.threshold)
+    assert graph.key == name
+    assert graph.quantity.unit == declared.unit
+    assert graph.threshold == declared.threshold
 
 
 def test_each_choice_of_latency_has_its_title_and_lines() -> None:
-    keys, state = (
-        [
-            SeriesKey("peer", "b", "p50"),
-            SeriesKey("peer", "b", "p99"),
-            SeriesKey("peer", "c", "p99", "another gateway"),
-            SeriesKey("rpc", "vote", "p50"),
-            SeriesKey("rpc_range", "append_entries", "avg"),
-            SeriesKey("rpc_range", "snapshot", "avg"),
-            SeriesKey("rpc_range", "snapshot", "max"),
-            SeriesKey("rpc_range", "snapshot", "interval mean"),
-        ],
-        three_live().state,
-    )
+    keys = [
+        SeriesKey("peer", "b", "p50"),
+        SeriesKey("peer", "b", "p99"),
+        SeriesKey("peer", "c", "p99", "another gateway"),
+        SeriesKey("rpc", "vote", "p50"),
+        SeriesKey("rpc_range", "append_entries", "avg"),
+        SeriesKey("rpc_range", "snapshot", "avg"),
+        SeriesKey("rpc_range", "snapshot", "max"),
+        SeriesKey("rpc_range", "snapshot", "interval mean"),
+    ]
+    state = three_live().state
     graphs = [latency_graph(keys, rpc, name) for rpc, names in latency_choices(keys, state).items() for name in names]
     assert [
         (graph.title, *(line.name + " (faint)" * line.is_faint for line in graph.lines(keys, state)))

@@ -35,7 +35,8 @@ def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
     def role(name: Role | None, since_ns: int, reach: Reachability = Reachability.REACHABLE) -> RoleSpan:
         return RoleSpan(name, 1, since_ns, reach)
 
-    follower, stop = role(Role.FOLLOWER, 0), incident_of("stopped", ["node2"], 30, 40)
+    follower = role(Role.FOLLOWER, 0)
+    stop = incident_of("stopped", ["node2"], 30, 40)
     state = ClusterState(
         members=three_live().state.members,
         leaderships=(LeadershipSpan("node1", 1, 0),),
@@ -78,4 +79,6 @@ def test_leadership_at_a_time_is_that_of_the_lane() -> None:
         for at_ns in range(lead.since_ns, lead.until_ns):
             found = leadership_at(state, at_ns)
             assert found is not None
-            assert (found.leader, found.is_known, found.outage) == (lead.leader, lead.is_known, lead.outage)
+            assert found.leader == lead.leader
+            assert found.is_known == lead.is_known
+            assert found.outage == lead.outage

@@ -58,7 +58,8 @@ def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dic
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
         for number, run in enumerate(runs):
-            begin_s, commit = number * every_s, 10
+            begin_s = number * every_s
+            commit = 10
             begin_ns = START_NS + begin_s * NS
             stored: Versions = {}
             known = blank_projection(begin_ns, writer.last_event + 1)
@@ -70,7 +71,8 @@ def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dic
                 writer.write([known.apply(status(begin_s + count * PERIOD_S, commit=commit))])
                 rates |= {begin_s + count * PERIOD_S: rate} if count > 1 else {}
                 if count % STATUSES_PER_CHECKPOINT == 0:
-                    samples, stored = new_samples(known.series, stored), versions(known.series)
+                    samples = new_samples(known.series, stored)
+                    stored = versions(known.series)
                     state = known.state
                     writer.write([Checkpoint(state.now_ns, known.log.end, FOLD_VERSION, store(state), samples)])
     return rates
@@ -122,7 +124,8 @@ def test_line_pointer_table_and_report_have_the_samples(
     assert [float(row.split(",")[1]) for row in table.splitlines()[1:]] == rates
     if not rates:
         return
-    ((line,), ((_definition, ((_line, curve),)),)) = graph.lines, curves.graphs(graph.data.state)
+    (line,) = graph.lines
+    ((_definition, ((_line, curve),)),) = curves.graphs(graph.data.state)
     x, y, joins = line.points
     assert y[(x >= scale.since_ns / NS) & (x <= scale.until_ns / NS)].max() == max(rates)
     assert line.visible.values.max() == curve.high.max() == max(rates)
@@ -139,14 +142,16 @@ def test_line_pointer_table_and_report_have_the_samples(
 @pytest.mark.parametrize("closed_s", [8, 350])
 @pytest.mark.parametrize("is_replay", [False, True])
 def test_no_line_crosses_the_time_between_two_runs(tmp_path: Path, closed_s: int, is_replay: bool) -> None:
-    path, scale = tmp_path / "journal", TimeScale(START_NS, START_NS + 500 * NS, 1_000)
+    path = tmp_path / "journal"
+    scale = TimeScale(START_NS, START_NS + 500 * NS, 1_000)
     record(path, [[1] * 9, [2] * 9], every_s=50 + closed_s)
     graph = asyncio.run(shown(path, scale, is_replay=is_replay))
     _x, y, joins = graph.lines[0].points
     assert (joins[:-1] == (np.diff(y) == 0)).all()
     graph.read(graph.sample_time(START_NS + (55 + closed_s // 2) * NS))
     assert not graph.current
-    curves, job = Curves((scale.since_ns, scale.until_ns), [COMMIT_RATE]), Job(lambda _done: None)
+    curves = Curves((scale.since_ns, scale.until_ns), [COMMIT_RATE])
+    job = Job(lambda _done: None)
     with read_range(path, *curves.span, job) as recorded:
         recorded.fill([curves], job)
     ((_definition, ((_line, curve),)),) = curves.graphs(graph.data.state)
@@ -163,7 +168,8 @@ def test_query_beyond_the_limit_of_memory_keeps_the_peaks(tmp_path: Path, monkey
     assert rates is not None
     assert len(rates.values) < 35
     assert period.is_reduced
-    assert (rates.values.min(), rates.values.max()) == (5, 900)
+    assert rates.values.min() == 5
+    assert rates.values.max() == 900
 
 
 def test_periods_end_with_the_range_and_only_samples_have_a_message(tmp_path: Path) -> None:

@@ -126,14 +126,16 @@ def test_commits_have_the_highest_current_index_or_say_why_they_stopped() -> Non
         for index, (name, node) in enumerate(LED_BY_NODE1.nodes.items(), 7)
     }
     visible = data(FLAT, kind="commit_rate", node="node2", state=ClusterState(nodes=nodes))
-    stopped, working = visible._replace(stopped="no quorum"), GraphReading(rate_text(4), "index 8", "cluster")
+    stopped = visible._replace(stopped="no quorum")
+    working = GraphReading(rate_text(4), "index 8", "cluster")
     assert drawn(COMMITS, visible).reading == drawn(COMMITS, stopped._replace(focus_s=(1, 2))).reading == working
     assert drawn(COMMITS, stopped).reading == GraphReading(rate_text(0), "no quorum", is_critical=True)
 
 
 def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
     graph = drawn(LAG, data(SPIKE, "7 7"))
-    first, second = ("node1", 2, 2, 9, False), ("node2", None, None, 7, False)
+    first = ("node1", 2, 2, 9, False)
+    second = ("node2", None, None, 7, False)
     for leader, expected in (
         ("node0", [("node0", None, None, None, True), first, second]),
         ("node1", [("node1", None, 2, 9, True), second]),
@@ -143,16 +145,20 @@ def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
     assert [graph.sample_of(shown.line, is_peak=True) for shown in graph.lines] == [(130, 9), (100, 7)]
     assert [graph.sample_of(shown.line, is_peak=False) for shown in graph.lines] == [(160, 2), None]
     graph.update(data(SPIKE, focus_s=(125, 135), unusual=[(125, 140)]))
-    assert ([row.usual for row in graph.legend_rows(None)], graph.reading.point) == ([1], (130, 9))
+    assert [row.usual for row in graph.legend_rows(None)] == [1]
+    assert graph.reading.point == (130, 9)
     assert len(drawn(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
 
 
 def test_pointer_and_axis_follow_the_lines_that_are_shown() -> None:
     visible = data(SPIKE, "- - - - - 4", scale=SCALE._replace(width_px=15))
-    both, isolated = drawn(LAG, visible), drawn(LAG, visible, "node2")
+    both = drawn(LAG, visible)
+    isolated = drawn(LAG, visible, "node2")
     assert [(graph.sample_time(126 * NS) / NS, graph.axis.top) for graph in (both, isolated)] == [(130, 20), (125, 6)]
     between = drawn(LAG, data(SPIKE, scale=TimeScale(126 * NS, 129 * NS, 60)))
-    assert (len(between.lines), between.sample_time(127 * NS), between.axis.top) == (1, 127 * NS, 20)
+    assert len(between.lines) == 1
+    assert between.sample_time(127 * NS) == 127 * NS
+    assert between.axis.top == 20
     assert drawn(LAG, data("0.1 0.25")).axis.top == pytest.approx(0.3)
 
 
@@ -195,7 +201,8 @@ def test_subscription_is_off_no_longer_than_its_run() -> None:
 def test_value_in_the_list_of_graphs(definition: GraphDefinition | None, visible: VisibleData, expected: str) -> None:
     keys = visible.periods[0].series.keys()
     row = graph_overview(definition or metric_graphs(keys, visible.state)[0], visible, keys)
-    assert (plain_numbers(f"{row.value}|{row.note}"), row.is_old) == (expected, expected.endswith("old"))
+    assert plain_numbers(f"{row.value}|{row.note}") == expected
+    assert row.is_old == expected.endswith("old")
 
 
 @pytest.mark.parametrize(
@@ -225,7 +232,8 @@ def test_any_range_has_an_axis_and_the_legend_agrees_with_the_list(
     visible = data(f"1 {line}", kind=kind, scale=TimeScale(span_s[0] * NS, span_s[1] * NS, 60), focus_s=span_s)
     keys = visible.periods[0].series.keys()
     definition = replace(next(iter(metric_graphs(keys, visible.state)), LAG), is_log=is_log)
-    graph, listed = drawn(definition, visible), graph_overview(definition, visible, keys)
+    graph = drawn(definition, visible)
+    listed = graph_overview(definition, visible, keys)
     assert graph.axis.low < graph.axis.top
     assert all(first_s < last_s or first_s >= 160 for first_s, last_s in graph.gaps(()))
     for row in graph.legend_rows(None):

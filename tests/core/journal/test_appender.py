@@ -74,7 +74,9 @@ async def test_recorded_observations_are_read_in_order(tmp_path: Path) -> None:
     assert status.last_event == live.stream.next_event - 1
     with JournalReader(path) as reader:
         (run,) = reader.runs()
-        assert (run.started_ns, run.first_seq, run.first_event) == (START_NS, 1, START_NS // 1_000)
+        assert run.started_ns == START_NS
+        assert run.first_seq == 1
+        assert run.first_event == START_NS // 1_000
         assert run.ended_ns is not None
         assert reader.meta()["cluster"] == "Test"
         kept = reader.checkpoint(10**9)
@@ -100,7 +102,8 @@ async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("failures", [1, 2])
 async def test_recording_starts_again_after_an_unexpected_error(tmp_path: Path, failures: int) -> None:
-    path, errors = tmp_path / "a.journal", list[Exception]()
+    path = tmp_path / "a.journal"
+    errors = list[Exception]()
     async with recording(
         JournalAppender(path, a_run(), connect=faulty(lambda: errors.pop() if errors else None))
     ) as live:
@@ -166,8 +169,10 @@ async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_pa
     assert read(path) == seen[:kept] + seen[-3:]
     with JournalReader(path) as reader:
         (gap,) = reader.gaps()
-        assert (gap.lost, gap.reason) == (lost, "disk full")
-        assert (gap.since_ns, gap.until_ns) == (seen[kept].received_ns, seen[-3].received_ns)
+        assert gap.lost == lost
+        assert gap.reason == "disk full"
+        assert gap.since_ns == seen[kept].received_ns
+        assert gap.until_ns == seen[-3].received_ns
         state = reader.checkpoint(kept + 1)
         assert state is not None
         assert state.seq == kept + 1
@@ -184,7 +189,8 @@ async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
         assert await appender.close() == appender.lost > 0
     with JournalReader(path) as reader:
         (gap,) = reader.gaps()
-        assert (gap.lost, gap.until_ns) == (appender.lost, live.stream.now_ns)
+        assert gap.lost == appender.lost
+        assert gap.until_ns == live.stream.now_ns
 
 
 @removes_open_file
@@ -200,7 +206,8 @@ async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path, no_idle_
         assert await live.appender.close() == 5
     path.parent.unlink()
     (tmp_path / "away").rename(path.parent)
-    last_ns, started_ns = read(path)[-1].received_ns, START_NS
+    last_ns = read(path)[-1].received_ns
+    started_ns = START_NS
     for _ in range(2):
         started_ns += 60 * NS
         async with recording(JournalAppender(path, replace(a_run(), started_ns=started_ns))) as live:
@@ -351,13 +358,15 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(
     assert read(path) == later
     with JournalReader(path) as reader:
         (run,) = reader.runs()
-        assert (run.started_ns, run.first_event) == (later[0].received_ns, START_NS // 1_000 + 10)
+        assert run.started_ns == later[0].received_ns
+        assert run.first_event == START_NS // 1_000 + 10
         assert reader.checkpoint(11) is not None
 
 
 @removes_open_file
 async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path, no_idle_checks: None) -> None:
-    path, other = tmp_path / "a.journal", tmp_path / "b.journal"
+    path = tmp_path / "a.journal"
+    other = tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
         writer = Writer(connection)
         writer.begin_run(1, 1, "test", 1)
@@ -375,7 +384,8 @@ async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: 
 
 @removes_open_file
 async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path, no_idle_checks: None) -> None:
-    path, other = tmp_path / "a.journal", tmp_path / "b.journal"
+    path = tmp_path / "a.journal"
+    other = tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
         writer = Writer(connection)
         writer.begin_run(START_NS, START_NS, "test", 1)
@@ -435,11 +445,13 @@ async def test_journal_that_is_damaged_while_recording_is_renamed(tmp_path: Path
         assert live.appender.status.is_recording
     seen = [observation.observation for observation in live.stream.seen]
     assert aside is not None
-    assert (read(aside), read(path)) == (seen[:10], seen[10:])
+    assert read(aside) == seen[:10]
+    assert read(path) == seen[10:]
 
 
 async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
-    foreign, later = tmp_path / "foreign.journal", tmp_path / "later.journal"
+    foreign = tmp_path / "foreign.journal"
+    later = tmp_path / "later.journal"
     with closing(sqlite3.connect(foreign)) as connection:
         connection.execute("CREATE TABLE recipe (text)")
     with closing(open_journal(later)) as connection:
@@ -459,7 +471,8 @@ async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
 async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSING_S", 0.05)
     path = tmp_path / "a.journal"
-    hangs, goes_on = threading.Event(), threading.Event()
+    hangs = threading.Event()
+    goes_on = threading.Event()
 
     def fault() -> None:
         if hangs.is_set():

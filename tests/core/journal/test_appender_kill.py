@@ -25,7 +25,8 @@ CHECK_EVERY: Final = 20
 @pytest.mark.fuzz
 @posix_processes
 def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:
-    path, rng = tmp_path / "a.journal", Random(5)
+    path = tmp_path / "a.journal"
+    rng = Random(5)
     seqs = 0
     with victims() as made:
         for number in range(1, KILLS + 1):

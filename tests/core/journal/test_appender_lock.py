@@ -66,7 +66,8 @@ async def test_recorder_can_be_closed_after_open_was_cancelled(tmp_path: Path) -
 @removes_open_file
 def test_lock_is_acquired_again_if_its_file_was_deleted(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
-    first, second = WriterLock(path), WriterLock(path)
+    first = WriterLock(path)
+    second = WriterLock(path)
     assert first.acquire()
     assert first.acquire()
     assert not second.acquire()

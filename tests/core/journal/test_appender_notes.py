@@ -16,7 +16,8 @@ from tests.support.waiting import until
 
 async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    kept, changed = new_note("kept", START_NS, START_NS), new_note("second", START_NS + NS, START_NS + NS)
+    kept = new_note("kept", START_NS, START_NS)
+    changed = new_note("second", START_NS + NS, START_NS + NS)
     removed = new_note("removed", START_NS + 2 * NS, START_NS)
     appender = JournalAppender(path, a_run())
     async with recording(appender) as live:
@@ -34,7 +35,8 @@ async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> No
 @pytest.mark.slow
 async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    ours, theirs = new_note("ours", START_NS, START_NS), new_note("theirs", START_NS + NS, START_NS + NS)
+    ours = new_note("ours", START_NS, START_NS)
+    theirs = new_note("theirs", START_NS + NS, START_NS + NS)
     appender = JournalAppender(path, a_run())
     async with recording(appender) as live:
         live.record(live.stream.frame())
@@ -51,14 +53,13 @@ async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) ->
 
 async def test_note_is_saved_even_if_disk_space_is_low(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    appender, note = (
-        JournalAppender(path, a_run(), limits=lambda: RetentionLimits(free_bytes=2**60)),
-        new_note("kept", NS, NS),
-    )
+    appender = JournalAppender(path, a_run(), limits=lambda: RetentionLimits(free_bytes=2**60))
+    note = new_note("kept", NS, NS)
     assert await appender.open() is Opening.RECORDING
     await until(lambda: "GB free" in appender.status.problem)
     appender.record(ObservationStream(appender.first_event).frame())
     appender.put_note(note)
     assert await appender.close() == 1
     with JournalReader(path) as reader:
-        assert (reader.notes(), reader.extent().observations) == ([note], 0)
+        assert reader.notes() == [note]
+        assert reader.extent().observations == 0

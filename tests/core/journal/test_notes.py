@@ -48,7 +48,8 @@ def test_note_is_replaced_by_id_and_deleted(recording: Path) -> None:
 
 def test_recorder_writes_notes_in_order(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    one, two = new_note("one", START_NS, START_NS), new_note("two", START_NS + NS, START_NS)
+    one = new_note("one", START_NS, START_NS)
+    two = new_note("two", START_NS + NS, START_NS)
     with closing(open_journal(path)) as connection:
         Writer(connection).write([PutNote(one), PutNote(two), RemoveNote(one.id)])
     assert notes_in(path) == [two]

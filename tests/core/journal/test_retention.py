@@ -110,7 +110,8 @@ def test_short_runs_confirm_the_clock_together_and_deleting_is_logged(
     journal.write_segments(2)
     journal.now_ns += 30 * DAY_NS
     for _ in range(6):
-        assert (journal.seqs()[0], caplog.messages) == (1, [])
+        assert journal.seqs()[0] == 1
+        assert caplog.messages == []
         journal.restart(journal.now_ns + DAY_NS)
         journal.record_for(600)
         journal.retain(RetentionLimits())
@@ -285,7 +286,8 @@ def test_runs_and_gaps_are_deleted_with_their_last_observation(journal: JournalW
     journal.restart(journal.stream.now_ns + 1_000 * NS)
     journal.record_for(3_600)
     with JournalReader(journal.path) as reader:
-        assert (len(reader.runs()), len(reader.gaps())) == (2, 1)
+        assert len(reader.runs()) == 2
+        assert len(reader.gaps()) == 1
     journal.retain(RetentionLimits(age_s=4_100.0))  # the age counts from the last observation
     with JournalReader(journal.path) as reader:
         assert [run.started_ns for run in reader.runs()] == [journal.stream.started_ns]
@@ -321,7 +323,8 @@ def test_event_numbers_are_never_reused(journal: JournalWithLimits) -> None:
     journal.retain(RetentionLimits(size_bytes=0))
     assert journal.seqs() == []
     again = Writer(journal.connection)
-    assert (again.last_event, again.last_seq) == (2 * SEGMENT, 2 * SEGMENT)
+    assert again.last_event == 2 * SEGMENT
+    assert again.last_seq == 2 * SEGMENT
     again.write(journal.stream.frames(3))
     assert event_numbers(journal.connection) == [2 * SEGMENT + 1, 2 * SEGMENT + 2, 2 * SEGMENT + 3]
 
@@ -389,13 +392,15 @@ def test_nothing_expires_while_the_servers_deny_the_date(journal: JournalWithLim
 @pytest.mark.parametrize(("woke_s", "awake_s"), [(50, 100), (160, 40), (201, 0), (300, 100)])
 def test_only_the_time_since_waking_confirms_the_date(woke_s: int, awake_s: int) -> None:
     (part,) = without_sleep([RunPart(100 * NS, 200 * NS)], [10 * NS, woke_s * NS])
-    assert (part.length_ns, part.end_ns) == (awake_s * NS, 200 * NS)
+    assert part.length_ns == awake_s * NS
+    assert part.end_ns == 200 * NS
 
 
 def test_calm_rest_of_a_run_does_not_lack_its_events(journal: JournalWithLimits) -> None:
     journal.write_segments(1)
     journal.grow_old()
     journal.retain(RetentionLimits(age_s=1.0))
-    assert (journal.seqs(), event_numbers(journal.connection)) == ([SEGMENT + 1], [])
+    assert journal.seqs() == [SEGMENT + 1]
+    assert event_numbers(journal.connection) == []
     with JournalReader(journal.path) as reader:
         assert not reader.lacks_events()

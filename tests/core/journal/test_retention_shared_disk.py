@@ -74,12 +74,15 @@ def create(tmp_path: Path) -> Iterator[Callable[[int], SharingJournal]]:
 def test_flooding_cluster_neither_erases_nor_stops_the_recordings_of_others(
     create: Callable[[int], SharingJournal], flood: int, tmp_path: Path
 ) -> None:
-    calm, small, flooding = create(5), create(2), create(1)
+    calm = create(5)
+    small = create(2)
+    flooding = create(1)
     for _round in range(2):
         flooding.grow(flood)
         for item in (calm, small, flooding):
             item.retain()
-    assert (calm.segments, small.segments) == (5, 2)
+    assert calm.segments == 5
+    assert small.segments == 2
     assert 5 < flooding.segments < 15
     assert free_beside(tmp_path) >= GIB
 
@@ -97,7 +100,8 @@ def test_large_journals_end_with_equal_shares(create: Callable[[int], SharingJou
 
 
 def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int], SharingJournal]) -> None:
-    calm, ended = create(2), create(2)
+    calm = create(2)
+    ended = create(2)
     ended.grow(25)
     ended.retention.close()
     with pytest.raises(LowDiskSpaceError):
@@ -105,7 +109,8 @@ def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int]
 
 
 def test_few_large_observations_get_a_checkpoint_so_that_they_can_be_deleted(tmp_path: Path) -> None:
-    appender, stream = JournalAppender(tmp_path / "a.journal", a_run()), ObservationStream()
+    appender = JournalAppender(tmp_path / "a.journal", a_run())
+    stream = ObservationStream()
     wanted = []
     for _checkpoint in range(2):
         for _half in range(2):

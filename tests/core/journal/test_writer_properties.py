@@ -118,7 +118,8 @@ class _JournalMachine(RuleBasedStateMachine):
 
     @rule(age_s=st.integers(0, 300), most_steps=st.integers(1, 30))
     def retain(self, age_s: int, most_steps: int) -> None:
-        before, events_before = self.seqs(), self.event_ids()
+        before = self.seqs()
+        events_before = self.event_ids()
         limits = RetentionLimits(age_s=float(age_s), size_bytes=100 * GIB)
         retention = Retention(self.path, lambda: limits, lambda _: 100 * GIB, lambda: self.stream.now_ns)
         steps = 0

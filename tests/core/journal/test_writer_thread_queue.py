@@ -17,7 +17,8 @@ def put(queue: WriteQueue, stream: ObservationStream, number: int) -> list[bool]
 
 
 def test_queue_returns_items_in_order() -> None:
-    queue, stream = WriteQueue(), ObservationStream()
+    queue = WriteQueue()
+    stream = ObservationStream()
     put(queue, stream, 5)
     state = stream.checkpoint()
     queue.put_checkpoint(state)
@@ -28,12 +29,14 @@ def test_queue_returns_items_in_order() -> None:
 
 
 def test_full_queue_counts_dropped_observations_as_a_gap() -> None:
-    queue, stream = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200)), ObservationStream()
+    queue = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200))
+    stream = ObservationStream()
     queue.reason = "disk full"
     fits = put(queue, stream, 30)
     kept = fits.index(False)
     assert fits == [True] * kept + [False] * (30 - kept)
-    assert (queue.lost, queue.waiting) == (30 - kept, kept)
+    assert queue.lost == 30 - kept
+    assert queue.waiting == kept
     queue.reason = "another"  # the gap keeps the reason of its start
     assert len(queue.pop(100)) == kept
     assert put(queue, stream, 1) == [False]  # it is not written yet
@@ -46,16 +49,19 @@ def test_full_queue_counts_dropped_observations_as_a_gap() -> None:
 
 
 def test_last_gap_is_added_once() -> None:
-    queue, stream = WriteQueue(max_bytes=1), ObservationStream()
+    queue = WriteQueue(max_bytes=1)
+    stream = ObservationStream()
     put(queue, stream, 3)
     queue.close_gap()
     queue.close_gap()
-    first, last = stream.seen[0].observation, stream.seen[-1].observation
+    first = stream.seen[0].observation
+    last = stream.seen[-1].observation
     assert queue.pop(9) == [RecordingGap(first.received_ns, last.received_ns, "", 3)]
 
 
 def test_queue_is_thread_safe() -> None:
-    queue, stream = WriteQueue(), ObservationStream()
+    queue = WriteQueue()
+    stream = ObservationStream()
     seen = stream.frames(20_000)
     taken: list[Item] = []
 
@@ -76,17 +82,20 @@ def test_queue_is_thread_safe() -> None:
 
 
 def test_queue_keeps_as_many_observations_as_fit() -> None:
-    queue, stream = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200)), ObservationStream()
+    queue = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200))
+    stream = ObservationStream()
     seen = stream.frames(30)
     queue.put(seen)
     taken = queue.pop(100)
     assert taken == seen[: len(taken)]
     assert len(taken) >= 10
-    assert (queue.lost, queue.is_dropping) == (30 - len(taken), True)
+    assert queue.lost == 30 - len(taken)
+    assert queue.is_dropping is True
 
 
 def test_tick_without_events_is_written_with_the_next_message() -> None:
-    queue, stream = WriteQueue(), ObservationStream()
+    queue = WriteQueue()
+    stream = ObservationStream()
     queue.put((stream.tick(),))
     assert not queue.wait(0)
     put(queue, stream, 1)

@@ -26,7 +26,9 @@ class _Victims:
         assert self.process.stdin is not None
         self.process.stdin.write(f"{path}\n")
         self.process.stdin.flush()
-        pid, is_killed, kill_at = 0, False, None
+        pid = 0
+        is_killed = False
+        kill_at = None
         puts: list[int] = []
         written = 0
         for words in self._lines():

@@ -34,7 +34,8 @@ async def record(path: Path, rng: Random) -> None:
     appender = JournalAppender(path, RunInfo(time.time_ns(), "victim", FOLD))
     say("opened", (await appender.open()).name)
     stream = ObservationStream(appender.first_event, appender.started_ns)
-    written, first = appender.status.last_event, appender.first_event
+    written = appender.status.last_event
+    first = appender.first_event
     while True:
         # Each observation reports one event, so that both counts are equal.
         for _ in range(2_000 if rng.random() < 0.01 else 10):

@@ -145,7 +145,9 @@ def test_times_have_one_format() -> None:
 
 @pytest.mark.parametrize(("hours", "offset"), [(0, "+02:00"), (1, "+01:00")])
 def test_time_in_the_repeated_hour_has_its_offset_once(hours: int, offset: str) -> None:
-    at_ns, zone = (1_792_888_200 + 3_600 * hours) * 10**9, ZoneInfo("Europe/Berlin")
-    assert (time_text(at_ns, zone), minute_text(at_ns, zone)) == (f"02:30:00{offset}", f"02:30{offset}")
+    at_ns = (1_792_888_200 + 3_600 * hours) * 10**9
+    zone = ZoneInfo("Europe/Berlin")
+    assert time_text(at_ns, zone) == f"02:30:00{offset}"
+    assert minute_text(at_ns, zone) == f"02:30{offset}"
     assert time_text(at_ns, zone, with_zone=True) == f"02:30:00 UTC{offset}"
     assert log_time_text(at_ns, zone) == f"2026-10-25 02:30:00{offset.replace(':', '')}"

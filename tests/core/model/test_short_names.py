@@ -22,7 +22,8 @@ AWS = [f"ip-10-0-12-214.{DOMAIN}", f"ip-10-0-13-87.{DOMAIN}"]
 )
 def test_shared_domain_is_dropped(names: list[str], domain: str, first: str) -> None:
     short = short_names(names)
-    assert (short.domain, short.of(names[0])) == (domain, first)
+    assert short.domain == domain
+    assert short.of(names[0]) == first
     assert short.label == (domain and f"*.{domain}")
 
 

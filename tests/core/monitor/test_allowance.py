@@ -185,7 +185,8 @@ def test_real_incident_stays_far_below_the_limit(fault: str) -> None:
 
 
 def test_helios_at_the_rate_of_the_benchmark_stays_below_half_of_the_limit() -> None:
-    projection, count = blank_projection(0), 400
+    projection = blank_projection(0)
+    count = 400
     frames = (Observation("g", 1, n * NS // RATE_HZ, Kind.FRAME, guide_message(n)) for n in range(count))
     size = journal_bytes(map(projection.apply, frames))["g"]
     assert size / count * RATE_HZ * 60 < HELIOS.max_bytes_per_minute / 2

@@ -91,7 +91,8 @@ async def test_times_follow_a_clock_change_and_ages_stay(by_ns: int) -> None:
     machine = MonitorWithClock()
     machine.connect()
     machine.run(10)
-    monitor, end = machine.monitor, machine.monitor.log.end
+    monitor = machine.monitor
+    end = machine.monitor.log.end
     jumps: list[int] = []
     monitor.listen_to_jumps(lambda: jumps.append(monitor.log.end))
     machine.clock_error_ns = by_ns
@@ -150,7 +151,8 @@ async def test_recording_continues_after_a_clock_change(appender: JournalAppende
     await machine.monitor.close_recording()
     with JournalReader(appender.path) as reader:
         first, second = reader.runs()
-        assert (first.ended_ns, second.started_ns) == (START_NS + 11 * NS, START_NS + 11 * NS + by_ns)
+        assert first.ended_ns == START_NS + 11 * NS
+        assert second.started_ns == START_NS + 11 * NS + by_ns
         rows = reader.rows(range(reader.first_event(), reader.end_event())).values()
         assert [row.type for row in rows if row.is_derived] == ["leader_change", "clock_changed"]
         assert [row.id for row in rows] == sorted(row.id for row in rows)
@@ -158,7 +160,8 @@ async def test_recording_continues_after_a_clock_change(appender: JournalAppende
         assert compute_manifest(reader).gaps == ()
         at_ns = START_NS + 15 * NS + by_ns
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
-        assert (state.now_ns, state.leaderships[-1].since_ns) == (at_ns, START_NS + NS + by_ns)
+        assert state.now_ns == at_ns
+        assert state.leaderships[-1].since_ns == START_NS + NS + by_ns
     saved = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), 0)
     assert saved.gaps == ()
     assert saved.last_ns == START_NS + 20 * NS + by_ns

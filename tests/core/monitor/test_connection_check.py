@@ -265,7 +265,8 @@ async def test_gateway_that_stops_during_the_check_is_reported(gateway: RealGate
         results[result.step] = result
         if result.step is CheckStep.CLOCK:
             stopping = asyncio.create_task(gateway.stop())
-    assert (results[CheckStep.KINDS].outcome, results[CheckStep.KINDS].cause) == (Outcome.NOTE, Cause.SERVER_CLOSED)
+    assert results[CheckStep.KINDS].outcome == Outcome.NOTE
+    assert results[CheckStep.KINDS].cause == Cause.SERVER_CLOSED
     assert "status" in results[CheckStep.KINDS].text
     await stopping
 
@@ -277,7 +278,8 @@ async def test_websocket_closed_before_the_first_status_is_reported() -> None:
             results[result.step] = result
             if result.step is CheckStep.SOCKET:
                 asyncio.get_running_loop().call_soon(gateway.drop)
-    assert (results[CheckStep.STATUS].outcome, results[CheckStep.STATUS].cause) == (Outcome.FAILED, Cause.SERVER_CLOSED)
+    assert results[CheckStep.STATUS].outcome == Outcome.FAILED
+    assert results[CheckStep.STATUS].cause == Cause.SERVER_CLOSED
 
 
 @pytest.mark.slow

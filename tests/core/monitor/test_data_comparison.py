@@ -21,7 +21,8 @@ class HashingMember:
     """A session whose member responds with the next of these hashes and compact revisions, or fails for None."""
 
     def __init__(self, cluster: PolledCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
-        self._cluster, self._name = cluster, name
+        self._cluster = cluster
+        self._name = name
         self._hashes = chain(hashes, repeat(hashes[-1]))
         self.position = DataPosition(10, 20, 20)
 
@@ -51,7 +52,8 @@ async def compare(cluster: PolledCluster, **hashes: Sequence[tuple[int, int] | N
 async def test_compaction_between_two_hashes_is_no_difference() -> None:
     cluster = PolledCluster(3)
     message = await compare(cluster, a=[(5, -1), (6, 4)], b=[(6, 4)], c=[(6, 4)])
-    assert (message, cluster.texts) == ("The data of a, b and c is the same at revision 10.", [])
+    assert message == "The data of a, b and c is the same at revision 10."
+    assert cluster.texts == []
     message = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
     assert message.startswith(
         "The data of b and c is the same at revision 10. a was not compared: the history was compa"
@@ -97,7 +99,8 @@ async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() 
     assert [(incident.cause, *incident.nodes) for incident in cluster.state.open_incidents] == [("data_differs", "c")]
     before = cluster.state.health.level
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
-    assert (before, cluster.state.health.level) == (Health.CRITICAL, Health.HEALTHY)
+    assert before == Health.CRITICAL
+    assert cluster.state.health.level == Health.HEALTHY
 
 
 async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_be_deleted() -> None:

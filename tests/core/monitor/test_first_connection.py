@@ -152,7 +152,8 @@ def test_first_connection_is_not_retried() -> None:
 )
 def test_outage_is_no_failure(source: str, is_known: bool, cause: Cause, diagnosis: Diagnosis, waits: bool) -> None:
     first = Play(source=source, is_known=is_known).phase(Phase.BACKOFF, cause, diagnosis=diagnosis).wait(60).connection
-    assert (first.outage is not None, first.failure is None) == (waits, waits)
+    assert (first.outage is not None) == waits
+    assert (first.failure is None) == waits
 
 
 def test_wrong_password_is_a_failure_also_during_an_outage() -> None:

@@ -140,7 +140,8 @@ async def test_refused_password_is_retried_if_the_user_enters_it_again(driver: F
 
 
 async def test_closed_cluster_is_removed_immediately(driver: FleetWithoutNetwork) -> None:
-    gone, kept = await driver.fleet.open(config_of("a")), await driver.fleet.open(config_of("b"))
+    gone = await driver.fleet.open(config_of("a"))
+    kept = await driver.fleet.open(config_of("b"))
     driver.is_slow = True
     closing = asyncio.create_task(driver.fleet.close(gone))
     await asyncio.sleep(0)
@@ -157,7 +158,8 @@ async def test_closed_cluster_is_removed_immediately(driver: FleetWithoutNetwork
 async def test_error_in_one_cluster_does_not_affect_others(driver: FleetWithoutNetwork) -> None:
     errors: list[str] = []
     asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(str(about["exception"])))
-    bad, good = await driver.fleet.open(config_of("bad")), await driver.fleet.open(config_of("good"))
+    bad = await driver.fleet.open(config_of("bad"))
+    good = await driver.fleet.open(config_of("good"))
     last = bad.monitor
     sentences: list[str] = []
     driver.fleet.listen(lambda: sentences.append(bad.message))
@@ -165,7 +167,8 @@ async def test_error_in_one_cluster_does_not_affect_others(driver: FleetWithoutN
     await until(lambda: sentences)
     assert errors == ["a bug"]
     assert sentences == ["The monitor stopped because of an error in Helios Desktop: a bug"]
-    assert (bad.monitor, good.message) == (last, "")
+    assert bad.monitor == last
+    assert good.message == ""
     assert driver.fleet.opened == (bad, good)
     assert await driver.fleet.open(bad.config) is bad
     assert bad.message == ""
@@ -198,7 +201,8 @@ async def test_demo_that_cannot_be_served_can_be_retried(driver: FleetWithoutNet
 async def test_cluster_without_data_has_a_sentence(driver: FleetWithoutNetwork) -> None:
     driver.silent.add("a")
     opened = await driver.fleet.open(config_of("a"))
-    assert (opened.monitor, opened.message) == (None, "Another window watches it.")
+    assert opened.monitor is None
+    assert opened.message == "Another window watches it."
 
 
 async def test_cancelled_caller_leaves_the_cluster_open(driver: FleetWithoutNetwork) -> None:

@@ -148,7 +148,8 @@ def test_run_that_never_connects_passes_on_what_was_seen() -> None:
 
 @pytest.mark.slow
 async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_path: Path) -> None:
-    old_s, aside = NOW_S - 10 * DAY_S, "old-damaged-20261229T101010"
+    old_s = NOW_S - 10 * DAY_S
+    aside = "old-damaged-20261229T101010"
     for name in ("old", "noted", "open", "mixed", aside):
         await record(tmp_path / f"{name}.journal", end_s=old_s)
     add_note(tmp_path / "noted.journal", new_note("keep this", old_s * NS, old_s * NS))
@@ -324,8 +325,10 @@ async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_
     os.utime(other, (NOW_S + 60, NOW_S + 60))
     open_journal(empty := journals / "empty.journal").close()
     describe(empty, sources="localhost:1")
-    assert (history_of("localhost:1"), capsys.readouterr().err) == (None, "")
-    older, latest = await record(journals / "a.journal", end_s=NOW_S - DAY_S), await record(journals / "b.journal")
+    assert history_of("localhost:1") is None
+    assert capsys.readouterr().err == ""
+    older = await record(journals / "a.journal", end_s=NOW_S - DAY_S)
+    latest = await record(journals / "b.journal")
     assert history_of("localhost:1", UTC) == latest
     reading, skipped = capsys.readouterr().err.splitlines()
     assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
@@ -358,7 +361,8 @@ async def test_history_is_renamed_with_its_saved_cluster_but_not_if_opened_by_ad
     async with recording(ClusterConfig("other name", addresses, Credentials(), saved_id=saved_id), tmp_path):
         pass
     (history,) = list_histories(tmp_path)
-    assert (history.about["cluster"], history.key.owner) == (name, parse_key([], "p").owner)
+    assert history.about["cluster"] == name
+    assert history.key.owner == parse_key([], "p").owner
 
 
 async def test_recorder_does_not_continue_the_history_of_a_window(tmp_path: Path) -> None:

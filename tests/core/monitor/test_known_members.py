@@ -25,7 +25,8 @@ def names(known: KnownMembers) -> list[str]:
 
 
 def seen(folder: Path, config: ClusterConfig = CONFIG) -> tuple[KnownMembers, PolledCluster]:
-    known, cluster = KnownMembers(config, folder), PolledCluster(3)
+    known = KnownMembers(config, folder)
+    cluster = PolledCluster(3)
     cluster.run(2)
     known.update(cluster.state)
     return known, cluster
@@ -39,7 +40,8 @@ def with_file(folder: Path, content: str, config: ClusterConfig = CONFIG) -> Kno
 
 
 def test_only_members_that_have_responded_are_remembered(tmp_path: Path) -> None:
-    known, cluster = KnownMembers(CONFIG, tmp_path), PolledCluster(3)
+    known = KnownMembers(CONFIG, tmp_path)
+    cluster = PolledCluster(3)
     cluster.responding.remove("c:1")
     cluster.run(2)
     known.update(cluster.state)

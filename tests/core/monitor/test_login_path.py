@@ -93,7 +93,8 @@ def test_gateways_with_different_login_paths_do_not_rewrite_the_file(run: SavedC
         run.log_in(GUIDE, "b.example.com:8443")
         run.log_in(REAL)
     after = run.saved_clusters.path.stat()
-    assert (after.st_ino, after.st_mtime_ns) == (before.st_ino, before.st_mtime_ns)
+    assert after.st_ino == before.st_ino
+    assert after.st_mtime_ns == before.st_mtime_ns
 
 
 @pytest.mark.parametrize("broken", ["[profiles.prod\n", ""])

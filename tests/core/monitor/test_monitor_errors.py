@@ -92,11 +92,9 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
     async with asyncio.timeout(60):
         assert len({await started.get() for _ in range(3)}) == 3
     (failed,) = monitor.state.observers.values()
-    assert (failed.name, failed.connection.cause, failed.connection.detail) == (
-        "127.0.0.1:8080",
-        Cause.INTERNAL_ERROR,
-        "ValueError",
-    )
+    assert failed.name == "127.0.0.1:8080"
+    assert failed.connection.cause == Cause.INTERNAL_ERROR
+    assert failed.connection.detail == "ValueError"
     running.cancel()
     await asyncio.wait({running})
     assert running.cancelled()

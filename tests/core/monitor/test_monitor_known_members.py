@@ -60,7 +60,8 @@ async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_
 ) -> None:
     async with FakeMember(number=2).serving() as member:
         member.has_users = has_users
-        config, name = replace(stopped_cluster(), metrics_port=member.metrics_port), name_of(member)
+        config = replace(stopped_cluster(), metrics_port=member.metrics_port)
+        name = name_of(member)
         async with started(config, tmp_path, {name: earlier}) as monitor:
             await until(lambda: bool(monitor.state.members) or has_phase(monitor, name, Phase.BACKOFF))
             assert bool(monitor.state.members) is is_watched
@@ -81,7 +82,8 @@ async def test_earlier_addresses_are_not_used_if_the_own_one_responds(tmp_path: 
 async def test_member_that_has_moved_is_watched_at_its_new_address(tmp_path: Path) -> None:
     async with FakeMember(number=2).serving() as second, FakeMember(number=3).serving() as third:
         second.members, third.members = {3: [third.url]}, {2: [second.url]}
-        config, old = stopped_cluster(), f"127.0.0.1:{free_port()}"
+        config = stopped_cluster()
+        old = f"127.0.0.1:{free_port()}"
         async with started(config, tmp_path, {name_of(second): Identity("9", "2"), old: Identity("9", "3")}) as monitor:
             await until(lambda: has_phase(monitor, name_of(third), Phase.LIVE))
             assert has_phase(monitor, old, Phase.CLOSED)

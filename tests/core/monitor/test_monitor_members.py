@@ -43,7 +43,8 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
 
 async def test_one_address_of_a_simulation_shows_the_whole_cluster_whoever_leads() -> None:
     async with embedded_gateway(seed=4, speed=10) as gateway:
-        credentials, address = Credentials(gateway.username, gateway.password), parse_address(gateway.url)
+        credentials = Credentials(gateway.username, gateway.password)
+        address = parse_address(gateway.url)
         demo = demo_client(gateway)
         async with monitoring(ClusterConfig("Test", (address,), credentials)) as monitor:
             await until(lambda: monitor.state.health.headline == "Healthy")

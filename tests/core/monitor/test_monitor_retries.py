@@ -93,7 +93,8 @@ class Proxy:
     """While `status` is set, it responds with a web page to the paths that begin with `path`."""
 
     def __init__(self, status: int = 0, path: str = "/") -> None:
-        self.status, self.path = status, path
+        self.status = status
+        self.path = path
         self.refused: list[str] = []
 
     @web.middleware
@@ -113,7 +114,8 @@ def config_of(server: GuideServer) -> ClusterConfig:
 @pytest.mark.slow
 @pytest.mark.parametrize("status", [200, 400, 401, 403, 404, 502])
 async def test_error_page_from_the_start_is_waited_out_and_is_one_row_and_a_gap(status: int) -> None:
-    proxy, context = Proxy(status), Context(is_recorded=True)
+    proxy = Proxy(status)
+    context = Context(is_recorded=True)
     async with guide_server(proxy.handle) as server, monitoring(config_of(server)) as monitor:
         await until_state(monitor, lambda state: any(seen.connection.attempt > 2 for seen in state.observers.values()))
         proxy.status = 0
@@ -202,7 +204,8 @@ async def test_backoff_ends_when_the_leader_reports_the_node_back_or_else_after_
 
 
 async def test_password_that_one_cluster_refuses_is_still_tried_at_another() -> None:
-    refused, strict = RefusedPasswords(), SmallGateway()
+    refused = RefusedPasswords()
+    strict = SmallGateway()
     strict.login_answers.append((401, "Invalid credentials\n"))
     async with served(strict) as first, served(SmallGateway()) as second:
         for address, phase in ((first, Phase.REJECTED), (second, Phase.LIVE)):

@@ -42,9 +42,11 @@ def wanted(driver: FoldDriver) -> frozenset[type[Body]]:
 def test_missing_status_is_polled_over_rest_before_it_is_reported() -> None:
     driver = opened()
     driver.wait(5)
-    assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
+    assert why(driver) == Cause.NONE
+    assert wanted(driver) == frozenset()
     driver.wait(2)
-    assert (why(driver), wanted(driver)) == (Cause.NONE, STATUS)
+    assert why(driver) == Cause.NONE
+    assert wanted(driver) == STATUS
     driver.wait(5)
     assert why(driver) is Cause.NO_STATUS
 
@@ -56,7 +58,8 @@ def test_rest_confirms_that_raft_is_not_enabled(status: int, text: str) -> None:
     driver = opened()
     driver.wait(7)
     driver.rest(GATEWAY, RestCall.STATUS, text, status)
-    assert (why(driver), wanted(driver)) == (Cause.RAFT_NOT_ENABLED, STATUS)
+    assert why(driver) == Cause.RAFT_NOT_ENABLED
+    assert wanted(driver) == STATUS
     driver.real_status(GATEWAY, node="node1")
     assert why(driver) is Cause.NONE
 
@@ -74,7 +77,8 @@ def test_status_over_rest_is_used_and_reported_as_polled() -> None:
         driver.wait(5)
         driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
     assert why(driver) is Cause.STATUS_BY_REST
-    assert (driver.state.health.leader, driver.node("node1").is_stale) == ("node1", False)
+    assert driver.state.health.leader == "node1"
+    assert driver.node("node1").is_stale is False
     assert Status in wanted(driver)
 
 
@@ -82,7 +86,8 @@ def test_blocked_websocket_is_replaced_by_polling() -> None:
     driver = FoldDriver()
     driver.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
-    assert (driver.state.health.leader, driver.node("node1").is_stale) == ("node1", False)
+    assert driver.state.health.leader == "node1"
+    assert driver.node("node1").is_stale is False
     assert wanted(driver) == POLLED
     driver.wait(12)
     assert driver.node("node1").is_stale
@@ -93,7 +98,8 @@ def test_disabled_topic_is_not_polled() -> None:
     driver.real_status(GATEWAY, node="node1")
     driver.text(GATEWAY, subscribe_frame(frozenset()), Kind.SENT)
     driver.wait(60)
-    assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
+    assert why(driver) == Cause.NONE
+    assert wanted(driver) == frozenset()
 
 
 def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
@@ -125,7 +131,8 @@ def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
         driver.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     # Over REST, our own gateway uses the error message of a gateway without Raft.
     driver.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is down", 503)
-    assert (why(driver), wanted(driver)) == (Cause.NONE, frozenset())
+    assert why(driver) == Cause.NONE
+    assert wanted(driver) == frozenset()
 
 
 def test_each_cause_has_its_own_message_and_next_step() -> None:

@@ -9,7 +9,8 @@ from helios_desktop.core.recordings.opening import version_remark
 
 def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:
     incident = write_example(tmp_path / "example.helios")
-    assert (incident.cause, incident.main.is_probable) == ("slow_disk", False)
+    assert incident.cause == "slow_disk"
+    assert incident.main.is_probable is False
     assert incident.until_ns is not None
     with opened(tmp_path / "example.helios") as reader:
         assert not version_remark(reader)

@@ -34,5 +34,6 @@ def test_recording_of_logs_is_private_and_can_be_cancelled(tmp_path: Path) -> No
 
 def test_python_api_reads_logs() -> None:
     found = read_recording(STOPS)
-    assert (found.incidents[0].cause, found.incidents[0].faults[0].node) == ("stopped", "cp2")
+    assert found.incidents[0].cause == "stopped"
+    assert found.incidents[0].faults[0].node == "cp2"
     assert "3 files" in found.remarks[0]

@@ -119,7 +119,9 @@ async def test_a_recording_of_a_later_version_is_reprocessed_only_on_request(tmp
 
 
 async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener: Opener) -> None:
-    text, other, empty = tmp_path / "a.txt", tmp_path / "other.db", tmp_path / "empty.helios"
+    text = tmp_path / "a.txt"
+    other = tmp_path / "other.db"
+    empty = tmp_path / "empty.helios"
     text.write_text("nothing of ours\n" * 100)
     with closing(sqlite3.connect(other)) as connection, connection:
         connection.execute("CREATE TABLE t (x)")

@@ -20,7 +20,9 @@ async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeClus
 
 async def test_replay_has_the_last_live_state(tmp_path: Path, fake: FakeCluster) -> None:
     replay = await open_replay(tmp_path / "a.journal", fake.monitor.config)
-    assert (replay.first_ns, replay.last_ns, replay.now_ns()) == (START_S * NS, fake.now_ns, fake.now_ns)
+    assert replay.first_ns == START_S * NS
+    assert replay.last_ns == fake.now_ns
+    assert replay.now_ns() == fake.now_ns
     assert replay.state.health.leader == fake.monitor.state.health.leader == "node2"
     assert replay.state.nodes == fake.monitor.state.nodes
 
@@ -37,4 +39,5 @@ async def test_replay_stands_at_the_last_report_only_if_all_connections_were_clo
     fake.wait(1)
     await fake.monitor.close_recording()
     state = (await open_replay(tmp_path / "a.journal", fake.monitor.config)).state
-    assert (state.now_ns, state.health.leader) == ((START_S + shown_s) * NS, "node1")
+    assert state.now_ns == (START_S + shown_s) * NS
+    assert state.health.leader == "node1"

@@ -55,8 +55,11 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     await fake.monitor.close_recording()
     with JournalReader(recorded.path) as reader:
         (gap,) = reader.gaps()
-        (run,), before, after = reader.runs(), reader.seq_at(gap.since_ns - NS), reader.seq_at(gap.until_ns + NS)
-        known, whole = (members_at(reader, before), before), position_at(reader, after).projection.state
+        (run,) = reader.runs()
+        before = reader.seq_at(gap.since_ns - NS)
+        after = reader.seq_at(gap.until_ns + NS)
+        known = (members_at(reader, before), before)
+        whole = position_at(reader, after).projection.state
         assert state_at(reader, run, after) == whole
         assert members_at(reader, after, known).observers == whole.observers
     replay = await open_replay(recorded.path, fake.monitor.config)

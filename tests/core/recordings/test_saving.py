@@ -74,11 +74,13 @@ def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path)
     assert manifest.environment == "production"
     assert manifest.sources == tuple(ABOUT["sources"].split())
     assert manifest.observers == ("gw1.prod.corp:8443", "node-1", "node-2")
-    assert (manifest.first_ns, manifest.last_ns) == (BEGIN_NS, LAST_NS)
+    assert manifest.first_ns == BEGIN_NS
+    assert manifest.last_ns == LAST_NS
     assert manifest.observations == len(kept_in(journal).observations)
     assert manifest.events == len(kept_in(journal).events)
     assert manifest.notes == 2
-    assert (manifest.program, manifest.created_ns) == (program_version(), CREATED_NS)
+    assert manifest.program == program_version()
+    assert manifest.created_ns == CREATED_NS
     assert manifest.gaps == (
         MissingSpan(BEGIN_NS + 5 * NS, BEGIN_NS + 6 * NS, "disk full", 3),
         MissingSpan(FIRST_LIFE[-1].received_ns, SECOND_LIFE[0].received_ns, "not recording"),
@@ -158,7 +160,8 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
             assert joined.notes() == source.notes()
             assert joined.gaps() == source.gaps()
             for seq in range(1, len(whole.observations), 37):
-                there, here = position_at(source, seq).projection, position_at(joined, seq).projection
+                there = position_at(source, seq).projection
+                here = position_at(joined, seq).projection
                 assert state_after(target, seq) == state_after(journal, seq)
                 assert {key: series.times_s.tolist() for key, series in here.series.items()} == {
                     key: series.times_s.tolist() for key, series in there.series.items()
@@ -167,7 +170,8 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
 
 @pytest.mark.slow
 def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) -> None:
-    since_ns, until_ns = FIRST_LIFE[50].received_ns, SECOND_LIFE[50].received_ns
+    since_ns = FIRST_LIFE[50].received_ns
+    until_ns = SECOND_LIFE[50].received_ns
     save(journal, tmp_path / "all.helios", CREATED_NS, since_ns=FIRST_LIFE[30].received_ns)
     save(tmp_path / "all.helios", tmp_path / "less.helios", CREATED_NS, since_ns=since_ns, until_ns=until_ns)
     save(journal, tmp_path / "direct.helios", CREATED_NS, since_ns=since_ns, until_ns=until_ns)
@@ -207,7 +211,8 @@ def retained(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
-    path, target = retained, tmp_path / "all.helios"
+    path = retained
+    target = tmp_path / "all.helios"
     left = kept_in(path)
     assert 0 < len(left.observations) < 1_000
     manifest = save(path, target, CREATED_NS)

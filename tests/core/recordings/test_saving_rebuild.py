@@ -43,7 +43,8 @@ def test_rebuilt_recording_has_the_same_events(whole: Path, tmp_path: Path) -> N
 
 @pytest.mark.slow
 def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path, tmp_path: Path) -> None:
-    older, target = tmp_path / "older.helios", tmp_path / "new.helios"
+    older = tmp_path / "older.helios"
+    target = tmp_path / "new.helios"
     older.write_bytes(whole.read_bytes())
     with closing(sqlite3.connect(older)) as connection, connection:
         connection.execute("UPDATE run SET fold = ?", (FOLD_VERSION - 1,))
@@ -80,7 +81,8 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_rebuild_reports_progress_and_can_be_cancelled(whole: Path, tmp_path: Path) -> None:
-    source, steps = tmp_path / "source.helios", list[float]()
+    source = tmp_path / "source.helios"
+    steps = list[float]()
     source.write_bytes(whole.read_bytes())
     rebuild(source, tmp_path / "new.helios", CREATED_NS, progress=steps.append)
     assert steps

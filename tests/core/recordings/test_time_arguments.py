@@ -125,7 +125,8 @@ def test_local_time_zone_respects_daylight_saving_time() -> None:
 @pytest.mark.usefixtures("berlin")
 @sets_time_zone
 def test_repeated_time_at_the_end_of_daylight_saving_time_is_ambiguous(zone: ZoneInfo | None) -> None:
-    first, second = at("2026-10-25T02:30:00+02:00"), at("2026-10-25T02:30:00+01:00")
+    first = at("2026-10-25T02:30:00+02:00")
+    second = at("2026-10-25T02:30:00+01:00")
     hour = 3600 * NS
     with pytest.raises(InstantError, match=r"02:30:00 more than once: add the date, like 2026-10-25T02:30:00\+01:00"):
         resolve(TimeOfDay(2, 30), first - hour, second + hour, zone)

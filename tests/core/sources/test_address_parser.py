@@ -149,7 +149,8 @@ def test_duplicate_gateways_are_rejected(twin: str) -> None:
 
 def test_gateways_behind_one_proxy_differ_by_path_prefix() -> None:
     first, second = parse_addresses("https://proxy/node1 https://proxy/node2/ws/cluster")
-    assert (first.name, second.name) == ("proxy:443/node1", "proxy:443/node2")
+    assert first.name == "proxy:443/node1"
+    assert second.name == "proxy:443/node2"
 
 
 @pytest.mark.parametrize(("text", "name"), [("a:1", "a:1"), ("a:1 b:2", "a:1 + 1"), ("[::1]:5 b:2 c:3", "[::1]:5 + 2")])

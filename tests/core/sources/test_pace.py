@@ -40,7 +40,8 @@ def test_calm_clusters_are_slowed_first(level: float, least: int, is_calm: bool,
 
 
 def test_faster_pace_is_promised_only_after_its_reports_have_arrived() -> None:
-    pace, found = Pace(), []
+    pace = Pace()
+    found = []
     for at_s, level in ((0, 2), (1, 0), (9, 0), (17, 0)):
         pace.follow(level, at_s * NS, is_calm=True)
         found.append((pace.slowdown, pace.promised))
@@ -64,10 +65,12 @@ async def test_fold_learns_a_new_pace_without_a_new_connection() -> None:
         monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1))
         async with in_background(monitor.run(), "monitor"):
             await until(lambda: bool(monitor.state.members))
-            before, throttle.level = monitor.state.observers[address.name], MAX_LEVEL
+            before = monitor.state.observers[address.name]
+            throttle.level = MAX_LEVEL
             await until(lambda: monitor.state.observers[address.name].capabilities.status_period_ns == 4 * NS)
             after = monitor.state.observers[address.name]
-    assert (after.connection, after.capabilities.tool) == (before.connection, before.capabilities.tool)
+    assert after.connection == before.connection
+    assert after.capabilities.tool == before.capabilities.tool
 
 
 @pytest.mark.parametrize(("tick_s", "is_named"), [(1, False), (2, True)])

@@ -95,7 +95,8 @@ def odd(draw: st.DrawFn, text: str) -> str:
 
 def check(observations: Iterable[Observation]) -> ClusterState:
     """Assert that everything that follows from the observations can be shown and restored. Return the state."""
-    projection, overview = blank_projection(START_NS), Overview("orders", "")
+    projection = blank_projection(START_NS)
+    overview = Overview("orders", "")
     for observation in observations:
         events = projection.apply(observation).events
         overview.add(events)
@@ -112,7 +113,8 @@ def check(observations: Iterable[Observation]) -> ClusterState:
 async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict[str, Address]]:
     """Return what a session observes of a member with these responses, and the addresses that it finds."""
     observations: list[Observation] = []
-    clock, waiting = count(START_NS, NS // 100), list(rounds)
+    clock = count(START_NS, NS // 100)
+    waiting = list(rounds)
 
     async def read(_client: EtcdClient, call: Call, *_timeout: float) -> str:
         return waiting[0][call]
@@ -180,8 +182,9 @@ async def test_each_odd_number_in_a_recorded_scrape_or_status_is_harmless() -> N
     for source, body in ((METRICS, scrape), (STATUS, timed)):
         for container, key in list(places(body)):
             before = container[key]
-            for container[key] in (0, 5e-324, 9e18, 2**63 - 1) if isinstance(before, int) else ():
-                check([*usual, *[rest(source, json.dumps(body))] * 3])
+            if isinstance(before, int):
+                for container[key] in (0, 5e-324, 9e18, 2**63 - 1):
+                    check([*usual, *[rest(source, json.dumps(body))] * 3])
             container[key] = before
 
 

@@ -55,7 +55,8 @@ async def connect(tls: Tls, certificate: trustme.LeafCert = VALID) -> None:
         protocol = transport.get_extra_info("ssl_object").selected_alpn_protocol()
         await receiver.wait_for()
         transport.abort()
-    assert (protocol, bytes(receiver.received)) == (HTTP_2, b"hello")
+    assert protocol == HTTP_2
+    assert bytes(receiver.received) == b"hello"
 
 
 @pytest.fixture(autouse=True)
@@ -122,7 +123,8 @@ async def test_codes_of_windows_and_macos_are_diagnosed(
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.sources.net.tls_diagnosis.PROBE_TIMEOUT_S", None)
     error = ssl.SSLCertVerificationError()
-    error.verify_code, error.verify_message = code, "in the language of the system"
+    error.verify_code = code
+    error.verify_message = "in the language of the system"
     async with serving(certificate) as address:
         assert (await diagnose(error, address, Tls())).diagnosis is diagnosis
 

@@ -61,7 +61,8 @@ def test_closed_pipe_is_no_error(line: str) -> None:
     with os.fdopen(writing, "wb") as pipe:
         command = [sys.executable, "-m", "helios_desktop.service", *line.split()]
         done = subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE)
-    assert (done.returncode, done.stderr) == (0, b"")
+    assert done.returncode == 0
+    assert done.stderr == b""
 
 
 @pytest.mark.parametrize("name", MAINS)

@@ -59,7 +59,8 @@ def test_rotation_keeps_the_lines_of_all_processes(path: Path, monkeypatch: pyte
     record = LOG.makeRecord(LOG.name, logging.INFO, "", 0, "line %d", (1,), None)
     path.parent.mkdir()
     # Each process has a handler of its own.
-    first, second = log_file._SharedFileHandler(path), log_file._SharedFileHandler(path)
+    first = log_file._SharedFileHandler(path)
+    second = log_file._SharedFileHandler(path)
     for handler in (first, second):
         handler.emit(record)  # the second one rotates the file that the first one still has open
     monkeypatch.setattr(log_file, "MAX_BYTES", 1_000)
@@ -68,7 +69,8 @@ def test_rotation_keeps_the_lines_of_all_processes(path: Path, monkeypatch: pyte
     second.close()
     older = path.with_name(f"{path.name}.1")
     assert_mode(older, 0o600)
-    assert (len(older.read_text("utf-8").splitlines()), len(path.read_text("utf-8").splitlines())) == (1, 2)
+    assert len(older.read_text("utf-8").splitlines()) == 1
+    assert len(path.read_text("utf-8").splitlines()) == 2
 
 
 def test_program_works_without_a_log_file(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:

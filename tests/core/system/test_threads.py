@@ -57,7 +57,9 @@ async def test_cancelled_task_waits_for_its_thread() -> None:
 
 
 async def test_cancelled_task_interrupts_its_thread_and_waits_for_it() -> None:
-    started, may_check, seen = threading.Event(), threading.Event(), list[bool]()
+    started = threading.Event()
+    may_check = threading.Event()
+    seen = list[bool]()
 
     def work() -> None:
         seen.append(is_cancelled.get()())
@@ -80,7 +82,9 @@ async def test_job_pauses_while_the_loop_is_in_a_turn_but_not_forever(
 ) -> None:
     monkeypatch.setattr(threads, "SLICE_S", 0.0)
     monkeypatch.setattr(threads, "MAX_YIELD_S", max_yield_s)
-    has_begun, may_check, has_checked = threading.Event(), threading.Event(), threading.Event()
+    has_begun = threading.Event()
+    may_check = threading.Event()
+    has_checked = threading.Event()
 
     def work() -> None:
         has_begun.set()

@@ -31,5 +31,6 @@ def outage(since_s: int, until_s: int, **fields: Any) -> Row:
     found = Outage(((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
     if since_s == until_s:
         return period("pause", since_s, until_s, outage=found)
-    incident, severity = incident_of("no_leader"), Severity.CRITICAL
+    incident = incident_of("no_leader")
+    severity = Severity.CRITICAL
     return period("outage", since_s, until_s, RowKind.OUTAGES, incident=incident, outage=found, severity=severity)

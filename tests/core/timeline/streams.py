@@ -25,7 +25,8 @@ def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
 
 def played(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
     """Return the observations, and the word that only each message has that is not periodic."""
-    driver, words = Guide(), []
+    driver = Guide()
+    words = []
     for place, (name, pause_s) in enumerate(stream):
         driver.frame(GATEWAY, *message(name, place), mark=f"mark{place}x")
         words += [f"mark{place}x"] if name in NOTABLE else []

@@ -28,7 +28,8 @@ from tests.tools.truth.run import ALL_GATEWAYS, Run, Scenario
 @cache
 def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
     """Return the last version of each incident, as a journal stores it, and the last state."""
-    run, state = read_run(RECORDINGS / f"{name}{SUFFIX}"), ClusterState()
+    run = read_run(RECORDINGS / f"{name}{SUFFIX}")
+    state = ClusterState()
     found: dict[tuple[str, int], Incident] = {}
     for observation in run.product:
         state, events = fold(state, observation)
@@ -92,10 +93,8 @@ def test_incident_that_is_over_needs_no_state() -> None:
 def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
     _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
     description = describe_incident(incident, state, UTC)
-    assert (description.title, description.steps[0].what[:18]) == (
-        "n1 is probably stuck after a restart",
-        "Read the log of n1",
-    )
+    assert description.title == "n1 is probably stuck after a restart"
+    assert description.steps[0].what[:18] == "Read the log of n1"
     description = describe_incident(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
     assert description.title == "n1 was probably stuck after a restart"
     assert description.duration.split() == ["for", "at", "least", "20", "s"]
@@ -174,7 +173,8 @@ def lab_description(name: str) -> IncidentDescription:
 
 def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
     description = lab_description("too-many-requests-on-a-busy-machine")
-    assert (description.title, len(description.incident.outages)) == ("n1 was overloaded", 1)
+    assert description.title == "n1 was overloaded"
+    assert len(description.incident.outages) == 1
     assert "then slow or failing for at least" in description.impact.what
     assert description.incident.writes_text == "Writes were slow or failed."
     assert "Writes were possible again" not in description.text
@@ -230,7 +230,8 @@ def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
 @pytest.mark.slow
 def test_timeline_of_a_replaced_member_has_each_change() -> None:
     removed, added = recorded_descriptions("replace-member")[0].marks
-    assert (removed.what, added.what) == ("n2 was removed.", "n2 was added.")
+    assert removed.what == "n2 was removed."
+    assert added.what == "n2 was added."
     assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
 
 
@@ -245,7 +246,8 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
 def test_member_that_is_killed_after_large_reads_has_one_description_with_both() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     description = describe_incident(incident, state, UTC)
-    assert (description.title, description.duration) == ("Large reads strained n2, then n2 was down", "")
+    assert description.title == "Large reads strained n2, then n2 was down"
+    assert description.duration == ""
     assert [mark.what for mark in description.marks] == ["Large reads strained n2.", "n2 was down."]
     assert "memory" in description.graphs
     assert any("Find the client" in step.what for step in description.steps)
@@ -253,12 +255,14 @@ def test_member_that_is_killed_after_large_reads_has_one_description_with_both()
 
 @pytest.mark.slow
 def test_lasting_incident_has_one_duration_that_only_grows() -> None:
-    state, seen = ClusterState(), set()
+    state = ClusterState()
+    seen = set()
     for observation in read_run(RECORDINGS / f"paused-leader{SUFFIX}").product:
         state, _events = fold(state, observation)
         for incident in state.open_incidents:
             if state.health.headline.endswith("frozen") and incident.cause == "frozen":
                 seen.add(headline_since_ns(state, state.health))
                 so_far = f"({length_text(incident.main.since_ns, state.now_ns)} so far)"
-                assert (seen, describe_incident(incident, state, UTC).duration) == ({incident.main.since_ns}, so_far)
+                assert seen == {incident.main.since_ns}
+                assert describe_incident(incident, state, UTC).duration == so_far
     assert seen

@@ -77,7 +77,9 @@ def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_l
     (description,) = demo.descriptions()
     incident = description.incident
     check_wording(description)
-    assert (incident.cause, incident.nodes, incident.main.detail) == (case.cause, (node,), case.detail)
+    assert incident.cause == case.cause
+    assert incident.nodes == (node,)
+    assert incident.main.detail == case.detail
     assert node in description.title
     assert description.span_ns == pytest.approx((since_ns, since_ns + FAULT_S * NS), abs=5 * NS)
     # A member that returns from a partition with a higher term forces an election.

@@ -38,14 +38,13 @@ def test_faults_that_touch_share_a_bar() -> None:
 )
 def test_label_and_colour(rows: list[Row], label: str, is_critical: bool) -> None:
     (bar,) = fault_bars(rows)
-    assert (" ".join(bar.label.split()), bar.is_critical) == (label, is_critical)
+    assert " ".join(bar.label.split()) == label
+    assert bar.is_critical == is_critical
 
 
 def test_only_trouble_has_a_bar_but_a_rise_in_latency_is_unusual_too() -> None:
-    standing, mild = (
-        fault("other_cluster", "a", 1, None),
-        fault("slow_replication", "a", 1, 9, severity=Severity.NOTICE),
-    )
+    standing = fault("other_cluster", "a", 1, None)
+    mild = fault("slow_replication", "a", 1, 9, severity=Severity.NOTICE)
     rows = [standing, mild, outage(5, 5), period("no_data", 1, 9), period("latency_rise", 20, None)]
     assert fault_bars(rows) == []
     assert unusual_spans([*rows, fault("stopped", "a", 3, 7)]) == [(3, 7), (20, math.inf)]

@@ -76,7 +76,8 @@ def test_file_that_grows_is_followed(tmp_path: Path) -> None:
 
 
 def test_updates_replace_events_and_a_new_log_replaces_all() -> None:
-    timeline, query = Timeline(), Query(filter=EventFilter(text="disk"))
+    timeline = Timeline()
+    query = Query(filter=EventFilter(text="disk"))
     for update, expected in (
         (in_memory([]), []),
         (in_memory(errors("disk a", "disk b", "disk c")), ["disk a", "disk b", "disk c"]),

@@ -77,7 +77,8 @@ def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -
     ],
 )
 def test_minus_excludes_a_word(tmp_path: Path, text: str, left: list[str]) -> None:
-    driver, chosen = three_live(), parse_filter(text)
+    driver = three_live()
+    chosen = parse_filter(text)
     for error in ("disk full", "disk slow", "full queue"):
         driver.frame("node1", "error", {"error": error})
     assert parse_filter(filter_text(chosen)) == chosen
@@ -131,7 +132,8 @@ def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool
         assert [row for group in groups for row in group.rows] == rows
         return {plain_numbers(group.row.text) for group in groups}
 
-    apart, joined = {"won in term 2", "pause"}, {"won in term 2. Writes may have paused for up to 4.0 s."}
+    apart = {"won in term 2", "pause"}
+    joined = {"won in term 2. Writes may have paused for up to 4.0 s."}
     assert texts(outage(100, 100)) == (joined if is_joined else apart)
     assert texts(period("pause", 100, 101, outage=outage(100, 101).outage)) == apart
 
@@ -145,7 +147,8 @@ def test_election_names_the_longest_of_its_possible_pauses() -> None:
 
 @pytest.mark.parametrize(("text", "count"), [("", 50), ("heads", 25)])
 def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int) -> None:
-    driver, query = FoldDriver(), Query(filter=parse_filter(text), is_bundled=True)
+    driver = FoldDriver()
+    query = Query(filter=parse_filter(text), is_bundled=True)
     driver.live("a", "b")  # neither has named its node yet
     for number in range(50):
         side = "tails" if number % 2 else "heads"

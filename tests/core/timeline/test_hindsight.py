@@ -29,14 +29,18 @@ QUICK = ("go-delay-follower", "plain-leader-and-follower-killed", "plain-leader-
 
 def count_corrections(observations: Sequence[Observation]) -> int:
     """Check each second, and return in how many the health that was recorded contradicts the rows."""
-    projection, timeline, states = blank_projection(observations[0].received_ns), Timeline(), []
+    projection = blank_projection(observations[0].received_ns)
+    timeline = Timeline()
+    states = []
     for observation in observations:
         projection.apply(observation)
         if observation.kind is Kind.TICK:
             states.append(projection.state)
     end = projection.state
     timeline.update(LiveFeed().take(projection.log, end, end.now_ns))
-    listed, periods, leads = timeline.newest(Query(), 10_000), timeline.periods(), leadership_intervals(end)
+    listed = timeline.newest(Query(), 10_000)
+    periods = timeline.periods()
+    leads = leadership_intervals(end)
     corrections = 0
     for state in states[:-1]:
         at_ns = state.now_ns

@@ -67,7 +67,9 @@ def told(*rows: Row, driver: FoldDriver | None = None, latest: ClusterState | No
 )
 def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: str) -> None:
     health = told(row).health
-    assert (health.level, health.headline, plain_numbers(health.detail)) == (level, headline, detail)
+    assert health.level == level
+    assert health.headline == headline
+    assert plain_numbers(health.detail) == detail
 
 
 @pytest.mark.parametrize(
@@ -82,15 +84,21 @@ def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: 
 )
 def test_outage_claims_only_what_is_proved(fields: dict[str, Any], leader: str, headline: str, writes: Writes) -> None:
     health = told(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
-    assert (health.level, health.writes) == (Health.CRITICAL, writes)
-    assert (health.headline, health.detail) == (headline, f"{leader} {headline}.")
+    assert health.level == Health.CRITICAL
+    assert health.writes == writes
+    assert health.headline == headline
+    assert health.detail == f"{leader} {headline}."
 
 
 def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
-    stop, slow = fault("stopped", "node3", NOW - 9, None), fault("slow_replication", "node2", *AROUND)
+    stop = fault("stopped", "node3", NOW - 9, None)
+    slow = fault("slow_replication", "node2", *AROUND)
     health, duration, incident = told(outage(*AROUND), slow, stop)
-    assert (health.headline, duration, incident) == ("node3 was down", "for 1 s so far", stop.incident)
-    assert (health.level, health.detail) == (Health.CRITICAL, f"{SLOW}. {LED} Writes were stopped.")
+    assert health.headline == "node3 was down"
+    assert duration == "for 1 s so far"
+    assert incident == stop.incident
+    assert health.level == Health.CRITICAL
+    assert health.detail == f"{SLOW}. {LED} Writes were stopped."
     members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]
     assert members == [("", False, False), ("Slow", False, False), ("Down", True, True)]
     assert told(slow).duration == "for 10 s"
@@ -100,19 +108,25 @@ def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
     span = Span(cause="partitioned", node="node2", is_lost=True, since_ns=0, until_ns=NOW * NS, found_ns=0, last_ns=0)
     stop = fault("stopped", "node3", *AROUND, is_probable=True, severity=Severity.NOTICE)
     _leader, cut, stopped = told(fault("partitioned", "node2", *AROUND, spans=(span,)), stop).health.members.values()
-    assert (cut.reachability, cut.since_ns) == (Reachability.PARTITIONED, AROUND[0] * NS)
-    assert (stopped.label, stopped.is_lost, stopped.is_stopped) == ("Probably down", True, False)
+    assert cut.reachability == Reachability.PARTITIONED
+    assert cut.since_ns == AROUND[0] * NS
+    assert stopped.label == "Probably down"
+    assert stopped.is_lost is True
+    assert stopped.is_stopped is False
 
 
 def test_recorded_loss_without_a_row_is_neither_a_fault_nor_healthy() -> None:
     health = told(driver=cluster(silent=("node3",))).health
-    assert (health.headline, health.is_partial, health.members["node3"].is_lost) == ("No fault was seen", True, False)
+    assert health.headline == "No fault was seen"
+    assert health.is_partial is True
+    assert health.members["node3"].is_lost is False
 
 
 def test_idle_cluster_is_healthy_until_the_last_connection_is_lost() -> None:
     driver = cluster(writes=0)
     health = told(driver=driver).health
-    assert (health.headline, health.writes_text) == (HEALTHY, "No write was seen.")
+    assert health.headline == HEALTHY
+    assert health.writes_text == "No write was seen."
     for node in THREE:
         assert told(period("connection_lost", *AROUND), driver=driver).health.headline != "Nothing was reported"
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -135,7 +149,8 @@ def test_doubts_count_only_the_time_range() -> None:
 
     assert plain_numbers("; ".join(doubts(rows))) == between(0, 60)
     assert between(0, 60) == "No data for 30 s; A connection was down once, for 10 s; Latency rose sharply 2 times"
-    assert (between(25, 26), between(40, 50)) == ("No data for 1 s", "")
+    assert between(25, 26) == "No data for 1 s"
+    assert between(40, 50) == ""
 
 
 def lost_span(cause: str, node: str, since_s: int, until_s: int) -> Span:
@@ -164,7 +179,8 @@ def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span:
 
 def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
     member = told(fault("slow_replication", "node2", *AROUND), loss("stopped", "node2")).health.members["node2"]
-    assert (member.label, member.is_lost) == ("Down", True)
+    assert member.label == "Down"
+    assert member.is_lost is True
 
 
 @pytest.mark.parametrize(
@@ -188,13 +204,15 @@ def test_outage_that_still_lasts_is_in_the_past_tense(since_s: int, text: str) -
 def test_standing_condition_does_not_prolong_the_loss_of_its_member() -> None:
     driver = cluster(silent=("node3",))
     member = told(loss("duplicate_id", "node3"), driver=driver).health.members["node3"]
-    assert (member.is_lost, bool(member.label)) == (False, True)
+    assert member.is_lost is False
+    assert bool(member.label) is True
     assert told(fault("partitioned", "node3", *AROUND), driver=driver).health.members["node3"].is_lost
 
 
 def test_members_are_listed_as_unknown_long_after_the_last_status() -> None:
     health = hindsight(cluster().state, (NOW + 3_600) * NS, [], ClusterState()).health
-    assert (health.headline, health.detail) == (UNKNOWN, UNSEEN)
+    assert health.headline == UNKNOWN
+    assert health.detail == UNSEEN
     assert [health.members[node].reachability for node in THREE] == [Reachability.UNKNOWN] * 3
 
 
@@ -213,4 +231,6 @@ def test_unknown_health_does_not_become_healthy_afterwards(
     observers = {"node1": ObserverState("node1", capabilities=Capabilities(has_hindsight=is_logged))}
     state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes), observers=observers)
     health = hindsight(state, NOW * NS, [], ClusterState()).health
-    assert (health.level, health.headline, plain_numbers(health.detail)) == (Health.UNKNOWN, headline, detail)
+    assert health.level == Health.UNKNOWN
+    assert health.headline == headline
+    assert plain_numbers(health.detail) == detail

@@ -101,7 +101,8 @@ def test_each_fault_and_outage_has_its_end() -> None:
         ("", "unknown"),
         ("", ""),
     ]
-    assert (ends[4][0][:10], ends[4][1]) == ("Resumed by", str(OUTAGE.ended_ns))
+    assert ends[4][0][:10] == "Resumed by"
+    assert ends[4][1] == str(OUTAGE.ended_ns)
 
 
 @pytest.mark.parametrize(("is_open", "end"), [(True, ""), (False, "unknown")])
@@ -112,7 +113,8 @@ def test_end_is_unknown_if_the_recording_stopped_first(is_open: bool, end: str) 
 
 def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
     first, second = rows(incident(fault(cause="partitioned"), fault("a", 120, 129)))
-    assert (end_sentence(first, UTC), end_sentence(second, UTC)) == ("Ended at 00:02:00.", "Back at 00:02:09.")
+    assert end_sentence(first, UTC) == "Ended at 00:02:00."
+    assert end_sentence(second, UTC) == "Back at 00:02:09."
 
 
 @pytest.mark.parametrize(
@@ -150,7 +152,9 @@ def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
 )
 def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, kind: str, text: str) -> None:
     row = rows(shown)[-1]
-    assert (row.type, row.text, row.is_lasting) == (kind, text, " are " in text)
+    assert row.type == kind
+    assert row.text == text
+    assert row.is_lasting == (" are " in text)
 
 
 @pytest.mark.parametrize(("length_s", "kind"), [(8, RowKind.OUTAGES), (7, RowKind.OTHER)])
@@ -161,7 +165,8 @@ def test_watched_nodes_that_could_not_write_for_long_had_an_outage_that_keeps_it
     outage = replace(UNPROVED, lasted_until_ns=until_ns, observed=("b",), unobserved=("a", "c"))
     row = rows(incident(fault("", cause="no_quorum_seen"), outage=outage))[-1]
     assert row.text == "b could not write. Without reports from a and c, it is unknown whether the rest could."
-    assert (row.kind, outage.record()["proved"]) == (kind, False)
+    assert row.kind == kind
+    assert outage.record()["proved"] is False
 
 
 def event(name: str, at_s: int, node: str, body: Fact) -> Event:
@@ -195,10 +200,8 @@ def test_event_is_minor_while_another_row_explains_it() -> None:
     )
     context.add(-1, event("incident", 20, "b", incident(fault("b", 10, 20), is_closed=True)))
     context.add(-1, event("incident", 101, "a", incident(fault(until_s=None))))
-    before, after = (
-        ["10-20 fault b", "50-50 status_timeout a"],
-        ["200-200 node_crashed a", "250-250 node_restarted a", "300-320 monitor_suspended", "400-400 gap a"],
-    )
+    before = ["10-20 fault b", "50-50 status_timeout a"]
+    after = ["200-200 node_crashed a", "250-250 node_restarted a", "300-320 monitor_suspended", "400-400 gap a"]
     assert listed(context) == [*before, "100-120 fault a", "140-140 status_timeout a", *after]
     context.keep(lambda number: number > 1)
     assert listed(context) == [

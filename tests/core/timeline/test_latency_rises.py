@@ -66,7 +66,9 @@ def test_rise_lasts_through_a_checkpoint_but_not_beyond_its_connection() -> None
     guide.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, 1)
     guide.wait(30)
     (row,) = rises(followed(guide.observations))
-    assert (row.is_lasting, plain_numbers(row.duration), row.rest) == (False, "> 5 s", "Its end was not recorded.")
+    assert row.is_lasting is False
+    assert plain_numbers(row.duration) == "> 5 s"
+    assert row.rest == "Its end was not recorded."
 
 
 def test_rise_in_totals_is_found_and_its_calculation_is_shown(tmp_path: Path) -> None:

@@ -96,7 +96,8 @@ def test_outage_soon_after_a_healed_partition_has_its_own_row(tmp_path: Path) ->
 def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path) -> None:
     observations = read_recording(RECORDINGS / f"{name}.json.xz").observations
     with recorded(observations, tmp_path / "a") as timeline:
-        rows, incidents = rows_of(timeline), timeline.incidents()
+        rows = rows_of(timeline)
+        incidents = timeline.incidents()
         from_file = rows_of(timeline, Query(ALL_KINDS))
     assert sum(row.fault is not None for row in rows) == sum(len(incident.faults) for incident in incidents) > 1
     assert sum(row.outage is not None for row in rows) == sum(len(incident.outages) for incident in incidents)
@@ -137,7 +138,8 @@ def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed
         ("n1, the leader, is probably down.", True),
     ]
     assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed]
-    assert (killed[0].duration[:11], killed[1].rest) == ("at least 11", "Its end was not recorded.")
+    assert killed[0].duration[:11] == "at least 11"
+    assert killed[1].rest == "Its end was not recorded."
 
 
 def test_row_names_the_leader_also_in_the_middle_of_its_sentence() -> None:
@@ -201,7 +203,8 @@ def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
 
 
 def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
-    first, second = calm(three_live(), 10), FoldDriver()
+    first = calm(three_live(), 10)
+    second = FoldDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
     record(tmp_path / "a", first.observations, calm(second, 10).observations)
@@ -218,13 +221,15 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
 
 
 def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(tmp_path: Path) -> None:
-    first, second = calm(three_live(), 10), FoldDriver()
+    first = calm(three_live(), 10)
+    second = FoldDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
     observations = calm(second, 10).observations
     record(tmp_path / "a", first.observations)
     began_ns = observations[0].received_ns - 1
-    live, feed = blank_projection(began_ns, began_ns // 1_000), LiveFeed()
+    live = blank_projection(began_ns, began_ns // 1_000)
+    feed = LiveFeed()
     for observation in observations:
         live.apply(observation)
     with JournalReader(tmp_path / "a") as reader:
@@ -242,7 +247,8 @@ def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
         calm(driver, 30).frame("node1", "error", {"error": f"number {number}"})
     with journal_of(driver.observations, tmp_path / "a") as reader:
         timeline = read_timeline(reader)
-        before, end = timeline.counts(EventFilter()), reader.chunks()[3].end_event
+        before = timeline.counts(EventFilter())
+        end = reader.chunks()[3].end_event
         with closing(sqlite3.connect(tmp_path / "a")) as connection, connection:
             connection.execute("DELETE FROM chunk WHERE end_event <= ?", (end,))
             connection.execute("DELETE FROM event WHERE id < ?", (end,))
@@ -256,7 +262,9 @@ def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
     driver.frame("node1", "error", {"error": "full"})
     chosen = EventFilter(text="node1")
     with journal_of(driver.observations, tmp_path / "a") as reader:
-        timeline, allowed, counts = Timeline(reader), 0, None
+        timeline = Timeline(reader)
+        allowed = 0
+        counts = None
         while counts is None:
             allowed += 3
             answers = iter([False] * allowed)
@@ -274,9 +282,11 @@ def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
 
 
 def test_note_about_a_range_is_no_period_of_the_cluster(tmp_path: Path) -> None:
-    driver, path = calm(three_live(), 10), tmp_path / "a.journal"
+    driver = calm(three_live(), 10)
+    path = tmp_path / "a.journal"
     record(path, driver.observations)
     add_note(path, note := Note(1, driver.now_ns - 5 * NS, driver.now_ns, None, "deployment", driver.now_ns))
     with JournalReader(path) as reader:
         timeline = read_timeline(reader)
-        assert (timeline.notes(), timeline.periods()) == ([note], [])
+        assert timeline.notes() == [note]
+        assert timeline.periods() == []

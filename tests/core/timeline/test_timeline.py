@@ -95,7 +95,8 @@ def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], t
 @pytest.mark.slow
 def test_each_range_of_a_real_recording_has_the_rows_that_overlap_it(tmp_path: Path) -> None:
     with JournalReader(real_recording(tmp_path, "etcd-next-restarted-too-early")) as reader:
-        timeline, kinds = read_timeline(reader), ALL_KINDS - {RowKind.PERIODIC}
+        timeline = read_timeline(reader)
+        kinds = ALL_KINDS - {RowKind.PERIODIC}
         every = rows_of(timeline, Query(kinds))
         for since_ns, until_ns in combinations(sorted({row.at_ns for row in every})[::3], 2):
             query = Query(kinds, EventFilter(since_ns=since_ns, until_ns=until_ns))

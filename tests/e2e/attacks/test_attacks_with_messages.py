@@ -102,7 +102,8 @@ async def test_flood_from_a_client_that_never_reads_is_disconnected(gateway: Gat
 async def test_old_setting_for_compression_only_gets_a_warning(tmp_path: Path) -> None:
     async with attacked(tmp_path / "stderr", HELIOS_GATEWAY_WEBSOCKET_DEFLATE="true") as old, connected(old) as wire:
         head = await wire.ask(fields(old, Sec_WebSocket_Extensions="permessage-deflate"))
-        assert (head.status, head.fields.get("sec-websocket-extensions")) == (101, None)
+        assert head.status == 101
+        assert head.fields.get("sec-websocket-extensions") is None
         wire.send(frame(bomb(1 << 20), reserved=4))
         assert await wire.close_code() == PROTOCOL_ERROR
         assert "[websocket] deflate has no effect any more" in old.log
@@ -119,7 +120,8 @@ async def test_refusals_say_what_would_be_allowed(tmp_path: Path) -> None:
         for path, allowed in (("/ws/cluster", "GET"), ("/healthz", "GET,HEAD"), ("/api/auth/login", "POST")):
             async with connected(gateway) as wire:
                 head = await wire.ask(fields(gateway), path, method="PUT")
-                assert (head.status, head.fields["allow"]) == (405, allowed)
+                assert head.status == 405
+                assert head.fields["allow"] == allowed
         async with connected(gateway) as wire:
             assert (await wire.ask(fields(gateway, Origin="https://wall.example"))).status == 403
         assert "https://wall.example is not allowed: to allow it, add it to allowed_origins" in gateway.log
@@ -173,7 +175,8 @@ async def test_tiny_chunks_do_not_block_other_clients(gateway: GatewayProcess, p
         async with connected(gateway) as wire:
             headers = {"Host": "localhost", "Transfer-Encoding": "chunked"}
             answer = await wire.ask(headers, path, method="POST", behind=chunks)
-            assert (answer.status, answer.fields["connection"]) == (status, "close")
+            assert answer.status == status
+            assert answer.fields["connection"] == "close"
 
     await asyncio.gather(*(post() for _ in range(size(50, 20))))
 

@@ -197,11 +197,9 @@ async def test_rfc6455_4_2_2_valid_handshake_is_accepted(gateway: GatewayProcess
     async with connected(gateway) as wire:
         # The first frame is in the same packet as the request.
         head = await wire.ask(fields(gateway, **offers, X_Any="1"), behind=frame("early", PING))
-        assert (head.status, head.fields["upgrade"].lower(), head.fields["connection"].lower()) == (
-            101,
-            "websocket",
-            "upgrade",
-        )
+        assert head.status == 101
+        assert head.fields["upgrade"].lower() == "websocket"
+        assert head.fields["connection"].lower() == "upgrade"
         assert head.fields["sec-websocket-accept"] == "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=", "that of the RFC's example"
         assert not {"sec-websocket-protocol", "sec-websocket-extensions"} & head.fields.keys()
         assert (await wire.frame_of(PONG)).payload == b"early"

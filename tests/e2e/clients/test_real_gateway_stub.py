@@ -35,7 +35,8 @@ async def ask(gateway: RealGateway, method: str, path: str, token: str = "", bod
 
 
 async def test_handshake_failures_match_the_captures(gateway: RealGateway, captures: Path) -> None:
-    good, of_viewer = gateway.accounts.make_token("admin"), gateway.accounts.make_token("viewer")
+    good = gateway.accounts.make_token("admin")
+    of_viewer = gateway.accounts.make_token("viewer")
     foreign = RealGateway().accounts.make_token("admin")
     there = {entry["case"]: entry for entry in loaded(captures / "handshake_failures.json")}
     for case, query, token in (

@@ -174,9 +174,10 @@ def _enter_root(root: Path) -> None:
         path.mkdir(parents=True, exist_ok=True)
     for parent in {parent for path in empty for parent in path.parents} - empty:
         original = Path(f"/.host{parent}")
-        for entry in original.iterdir() if os.access(original, os.R_OK) else ():
-            if not os.path.lexists(parent / entry.name):
-                (parent / entry.name).symlink_to(entry)
+        if os.access(original, os.R_OK):
+            for entry in original.iterdir():
+                if not os.path.lexists(parent / entry.name):
+                    (parent / entry.name).symlink_to(entry)
     os.chdir(folder)
     for name in [name for name in os.environ if name.startswith(("ETCD", "XDG_")) or name.lower().endswith("_proxy")]:
         del os.environ[name]

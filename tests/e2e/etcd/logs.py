@@ -145,7 +145,8 @@ class _Parser:
         if match := _TERM.match(message):
             self._ids[name], is_leader, term = match[1], match[2], int(match[3])
             if term > self._term:
-                self._term, self._leader = term, None
+                self._term = term
+                self._leader = None
             if is_leader and term == self._term:
                 self._leader = name
         elif match := _FOLLOWS.match(message):

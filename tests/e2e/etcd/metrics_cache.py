@@ -17,8 +17,10 @@ _MAX_AGE_S: Final = 0.2
 
 class _Cache:
     def __init__(self, member: EtcdMember, http: ClientSession) -> None:
-        self._member, self._http = member, http
-        self._body, self._expires_s = b"", 0.0
+        self._member = member
+        self._http = http
+        self._body = b""
+        self._expires_s = 0.0
         self._reading = asyncio.Lock()
 
     async def respond(self, _request: web.BaseRequest) -> web.Response:
@@ -26,7 +28,8 @@ class _Cache:
             if (now_s := time.monotonic()) > self._expires_s:
                 try:
                     async with self._http.get(f"{self._member.url}/metrics") as response:
-                        self._body, self._expires_s = await response.read(), now_s + _MAX_AGE_S
+                        self._body = await response.read()
+                        self._expires_s = now_s + _MAX_AGE_S
                 except ClientError:
                     return web.Response(status=502)
         return web.Response(body=self._body, headers={hdrs.CONTENT_ENCODING: "gzip"})
@@ -39,7 +42,8 @@ async def cached_metrics(members: Iterable[EtcdMember], files: Certificates) -> 
     client.load_cert_chain(files.client, files.client_key)
     server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     server.load_cert_chain(files.server, files.server_key)
-    port, headers = free_port(), {hdrs.ACCEPT_ENCODING: "gzip"}
+    port = free_port()
+    headers = {hdrs.ACCEPT_ENCODING: "gzip"}
     async with (
         ClientSession(connector=TCPConnector(ssl=client), headers=headers, auto_decompress=False) as http,
         AsyncExitStack() as stack,

@@ -21,7 +21,8 @@ pytestmark = pytest.mark.real_server
 async def test_each_etcdctl_command_reads_the_cluster_that_is_shown_and_changes_nothing(
     create_cluster: Callable[..., Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    shown, other = create_cluster(size=1), create_cluster(size=1)
+    shown = create_cluster(size=1)
+    other = create_cluster(size=1)
     for cluster in (shown, other):
         await cluster.start()
         await cluster.write()

@@ -203,7 +203,8 @@ async def test_check_has_the_steps_of_etcd_and_warns_if_verification_is_skipped(
 async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) -> None:
     """A session and the check must both say this, and the session must go on trying."""
     phase, cause, message = await first_change(options)
-    assert (phase, cause) == (Phase.BACKOFF, Cause.TLS)
+    assert phase == Phase.BACKOFF
+    assert cause == Cause.TLS
     results = await checked(options)
     assert [result.step for result in results.values() if result.outcome is Outcome.FAILED] == [step]
     for text in (message, f"{results[step].text} {results[step].advice}"):

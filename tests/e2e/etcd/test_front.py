@@ -37,7 +37,8 @@ async def through(front: tuple[str, ...], cluster: Cluster) -> AsyncIterator[tup
     """Start the cluster and its front, and watch it until all members have sent a status."""
     await cluster.start()
     await cluster.repair()
-    port, endpoints = free_port(), ",".join(f"127.0.0.1:{member.port}" for member in cluster.members.values())
+    port = free_port()
+    endpoints = ",".join(f"127.0.0.1:{member.port}" for member in cluster.members.values())
     command = [ETCD, *front, f"--endpoints={endpoints}", f"--listen-addr=127.0.0.1:{port}"]
     config = ClusterConfig("Test", (parse_address(f"etcd://127.0.0.1:{port}"),), Credentials())
     monitor = live_monitor(config)
@@ -92,5 +93,7 @@ async def test_cluster_whose_list_the_proxy_hides_is_not_called_healthy(create_c
     async with through(HIDING_PROXY, cluster) as (monitor, _process):
         await until(lambda: "hides the member list" in monitor.state.health.text)
         health = monitor.state.health
-    assert (health.level, health.tolerance, len(health.members)) == (Health.UNKNOWN, None, 3)
+    assert health.level == Health.UNKNOWN
+    assert health.tolerance is None
+    assert len(health.members) == 3
     assert health.leader is not None

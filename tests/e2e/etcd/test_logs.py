@@ -20,7 +20,8 @@ def test_leaderships_have_member_and_term() -> None:
 def test_leadership_lasts_if_the_logs_end_with_it() -> None:
     end_s = LED[-1].start_s
     last = leaderships([truth for truth in TRUTHS if truth.at_s <= end_s])[-1]
-    assert (last.member, last.end_s) == ("n1", None)
+    assert last.member == "n1"
+    assert last.end_s is None
 
 
 def test_killed_leader_is_leader_until_the_others_notice() -> None:

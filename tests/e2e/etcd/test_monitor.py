@@ -78,7 +78,8 @@ class Watch:
         """Wait until the answers to all questions are right. Those to `unknown` ones may be missing."""
 
         def is_right() -> bool:
-            truth, stated = self._cluster.read_truth()[-1], self.statements()
+            truth = self._cluster.read_truth()[-1]
+            stated = self.statements()
             members = [question for question in stated if question.startswith("reachability")]
             return len(members) == len(self._cluster.members) and all(
                 truth.is_right(question, answer) or (answer == UNKNOWN and question in unknown)

@@ -30,7 +30,8 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
 ) -> None:
     for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"):
         monkeypatch.delenv(name, raising=False)
-    cluster, metrics_port = create_cluster(), free_port()
+    cluster = create_cluster()
+    metrics_port = free_port()
     first, *others = cluster.members.values()
     first.options = [f"--listen-metrics-urls=http://127.0.0.1:{metrics_port}"]
     await cluster.start()

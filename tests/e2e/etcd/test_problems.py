@@ -104,7 +104,8 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
         assert "and replace n3:" in (await monitor.compare_data()).lines[-1]
         await until(lambda: ("data_differs", False) in causes(incidents))
         health = monitor.state.health
-        assert (health.level, health.headline) == (Health.CRITICAL, "Data differs on n3")
+        assert health.level == Health.CRITICAL
+        assert health.headline == "Data differs on n3"
         assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
 
 
@@ -114,7 +115,8 @@ async def test_revision_that_prevents_a_comparison_is_the_difference(
     cluster = create_cluster()
     await cluster.start()
     await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the first value").decode()})
-    damaged, database = cluster.members["n3"], _database(tmp_path)
+    damaged = cluster.members["n3"]
+    database = _database(tmp_path)
     await until(lambda: b"the first value" in database.read_bytes())
     await cluster.defragment(damaged)  # waits for the commit
     damaged.kill()
@@ -167,7 +169,8 @@ def _database(folder: Path) -> Path:
 async def test_address_of_another_cluster_changes_nothing_about_the_first(
     create_cluster: Callable[..., Cluster],
 ) -> None:
-    first, other = create_cluster(), create_cluster(size=1)
+    first = create_cluster()
+    other = create_cluster(size=1)
     await first.start()
     await other.start()
     async with monitored(first, other) as (monitor, incidents):

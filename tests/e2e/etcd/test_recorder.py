@@ -116,7 +116,8 @@ async def test_history_is_complete_after_any_process_was_killed(
     finally:
         laptop.kill()
         gateway.kill()
-    here, there = observations_of(journal), observations_of(next(recorded.glob("*.journal")))
+    here = observations_of(journal)
+    there = observations_of(next(recorded.glob("*.journal")))
     assert all(before.received_ns <= after.received_ns for before, after in pairwise(here))
     assert len(set(here)) == len(here)
     # The laptop can have the last second before a kill, which the gateway had not written yet.

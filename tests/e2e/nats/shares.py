@@ -29,7 +29,8 @@ def open_metrics(folder: Path) -> str:
 
 async def read_share(port: int) -> Share | None:
     """Return the share of the recorder at a port; None if it does not respond."""
-    url, headers = f"http://127.0.0.1:{port}/metrics", {"Authorization": f"Bearer {_TOKEN}"}
+    url = f"http://127.0.0.1:{port}/metrics"
+    headers = {"Authorization": f"Bearer {_TOKEN}"}
     try:
         async with aiohttp.request("GET", url, headers=headers, raise_for_status=True) as response:
             lines = (await response.text()).splitlines()

@@ -115,7 +115,8 @@ async def test_any_recorder_serves_the_page_the_history_and_clients(
     await until(lambda: len(other.overview()["members"]) == 3)
     await first_recorded_ns(other, tmp_path / "part.helios")
     assert not other.readiness().is_watched
-    gateway, monitors = Gateway({"orders": other}, GatewayOptions(DEMO_ACCOUNTS, port=0)), list[Monitor]()
+    gateway = Gateway({"orders": other}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    monitors = list[Monitor]()
     opened_ns = time.time_ns()
 
     def has_history() -> bool:
@@ -128,7 +129,8 @@ async def test_any_recorder_serves_the_page_the_history_and_clients(
         async with in_background(watch(config, tmp_path / "app", time.time_ns, monitors.append, pytest.fail), "app"):
             await until(lambda: any(len(monitor.state.members) == 3 for monitor in monitors))
             await until(has_history)
-        assert (other.readiness().checks, other.readiness().is_alerting) == ({}, False)
+        assert other.readiness().checks == {}
+        assert other.readiness().is_alerting is False
         async with http.post("/api/auth/login", json={"username": "admin", "password": "admin123"}) as response:
             path = f"/ws/cluster?token={(await response.json())['token']}"
         async with http.ws_connect(path) as socket:
@@ -148,7 +150,8 @@ async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders
     await recorders.nodes.apply(Stop("node3"))
     await until(lambda: bool(recorders.refused))
     await recorders.stop(*watchers)
-    refused, recorders.refused = recorders.refused[0], None
+    refused = recorders.refused[0]
+    recorders.refused = None
     await recorders.nodes.apply(Start("node3"))
     await until(lambda: refused.id in {notification.id for notification in recorders.delivered})
     assert await first_recorded_ns(successor, tmp_path / "part.helios") < began_ns

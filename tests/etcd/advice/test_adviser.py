@@ -64,7 +64,9 @@ def test_commands_only_read() -> None:
 
 def test_step_that_changes_etcd_links_to_its_instructions() -> None:
     (step,) = steps_for("caught_up", ["b"], PolledCluster(calm_s=1).state)
-    assert (step.what, step.command, step.link) == ("Promote b.", "", procedures.CHANGE_MEMBERS)
+    assert step.what == "Promote b."
+    assert step.command == ""
+    assert step.link == procedures.CHANGE_MEMBERS
 
 
 def test_helios_gets_neither_the_tools_nor_the_instructions_of_etcd() -> None:
@@ -80,12 +82,15 @@ def test_each_procedure_has_instructions(procedure: Procedure) -> None:
 
 def test_after_data_loss_the_earlier_backups_are_kept() -> None:
     first = steps_for("data_lost", "abc", PolledCluster(calm_s=1).state)[0]
-    assert (first.what.startswith("Keep all earlier backups"), first.command) == (True, "")
+    assert first.what.startswith("Keep all earlier backups") is True
+    assert first.command == ""
 
 
 def test_replacing_a_member_defers_to_its_distribution() -> None:
     last = steps_for("damaged_wal", ["c"], PolledCluster(calm_s=1).state)[-1]
-    assert ("k3s" in last.why, last.command, last.link) == (True, "", procedures.REPLACE_MEMBER)
+    assert ("k3s" in last.why) is True
+    assert last.command == ""
+    assert last.link == procedures.REPLACE_MEMBER
 
 
 def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1", layout: str = "") -> list[str]:
@@ -165,7 +170,8 @@ def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds(
 
 def test_etcdctl_runs_on_the_machine_that_has_the_key() -> None:
     cluster = PolledCluster(1, calm_s=1)
-    options, settings = {"endpoints": "https://a:1", "key": "/k"}, {"HostName": "10.0.0.2", "ProxyCommand": "x"}
+    options = {"endpoints": "https://a:1", "key": "/k"}
+    settings = {"HostName": "10.0.0.2", "ProxyCommand": "x"}
     cluster.connect("a", tool=ToolAccess(options, "cp1", needs_sudo=True, ssh_settings=settings))
     *ssh, remote = shlex.split(steps_for("duplicate_id", ["a"], cluster.state)[0].command, comments=True)
     assert ssh == ["ssh", "-t", "-oHostName=10.0.0.2", "cp1"]

@@ -89,7 +89,8 @@ def encoded(asked: Asked, **changed: Any) -> bytes:
         Call.STATUS: {"leader": 1, "raftTerm": 2, "raftIndex": index, "raftAppliedIndex": index, "version": "3.5.16"},
         Call.MEMBER_LIST: {"members": members},
     }
-    call, header = Call(asked.path), {"cluster_id": 7, "member_id": asked.member_id, "revision": 1}
+    call = Call(asked.path)
+    header = {"cluster_id": 7, "member_id": asked.member_id, "revision": 1}
     return call.response(**({"header": header} | usual.get(call, {}) | changed)).SerializeToString()
 
 
@@ -149,9 +150,11 @@ async def _requests(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) 
             yield METRICS, 0
         return
     writer.write(frame(Frame.SETTINGS) + frame(Frame.WINDOW, 0, (2**30).to_bytes(4)))
-    decoder, paths = hpack.Decoder(), {}
+    decoder = hpack.Decoder()
+    paths = {}
     while head := await reader.readexactly(9):
-        payload, stream = await reader.readexactly(int.from_bytes(head[:3])), int.from_bytes(head[5:])
+        payload = await reader.readexactly(int.from_bytes(head[:3]))
+        stream = int.from_bytes(head[5:])
         if head[3] == Frame.HEADERS:
             paths[stream] = next(str(value) for name, value in decoder.decode(payload) if str(name) == ":path")
         elif head[3] == Frame.SETTINGS and not head[4]:

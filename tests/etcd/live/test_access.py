@@ -106,6 +106,8 @@ async def test_key_that_only_root_can_read_needs_sudo(machine: Path, monkeypatch
 
 def test_scheme_of_the_first_etcd_address_is_that_of_all() -> None:
     first, second = parse_addresses("etcd://10.0.0.1,10.0.0.2:2380")
-    assert (str(first), str(second)) == ("etcd://10.0.0.1:2379", "etcd://10.0.0.2:2380")
+    assert str(first) == "etcd://10.0.0.1:2379"
+    assert str(second) == "etcd://10.0.0.2:2380"
     (encrypted,) = parse_addresses("etcds://10.0.0.1")
-    assert (encrypted.is_encrypted, str(encrypted)) == (True, "etcds://10.0.0.1:2379")
+    assert encrypted.is_encrypted is True
+    assert str(encrypted) == "etcds://10.0.0.1:2379"

@@ -33,4 +33,5 @@ async def test_calls_that_begin_during_a_login_wait_for_its_token(monkeypatch: p
     monkeypatch.setattr("helios_desktop.etcd.live.front.STATUS_TIMEOUT_S", 60)
     async with SlowLoginMember().serving() as member, client_of(member.endpoint(Credentials("root", "pw"))) as client:
         text, _took_s = await read_from(client, Call.STATUS, "1")
-    assert (sender_of(text), member.count(Call.LOGIN)) == ("1", 1)
+    assert sender_of(text) == "1"
+    assert member.count(Call.LOGIN) == 1

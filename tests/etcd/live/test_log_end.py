@@ -46,7 +46,8 @@ def test_without_a_quorum_no_member_is_replaced(cluster: PolledCluster) -> None:
 
 
 def test_command_that_waits_for_its_first_status_gets_the_reason() -> None:
-    cluster, connection = PolledCluster(0), FirstConnection(needs_status=True)
+    cluster = PolledCluster(0)
+    connection = FirstConnection(needs_status=True)
     cluster.fail("c:1")
     connection.update(cluster.state, ())
     cluster.respond("c:1", LOG_END, end_of(*DAMAGED))

@@ -36,7 +36,8 @@ async def test_url_that_several_members_advertise_is_not_used_for_one_that_is_do
 @pytest.mark.slow
 async def test_through_a_tunnel_no_other_member_is_watched() -> None:
     first = FakeMember()
-    first.urls, first.members = [CLOSED], {2: ["http://127.0.0.1:2"]}
+    first.urls = [CLOSED]
+    first.members = {2: ["http://127.0.0.1:2"]}
     async with watching(first) as watched:
         await watched.more_statuses(10)
     assert watched.found == {}
@@ -46,7 +47,8 @@ async def test_through_a_tunnel_no_other_member_is_watched() -> None:
 async def test_local_server_at_the_address_of_a_tunnelled_member_gets_no_password() -> None:
     first = FakeMember()
     async with FakeMember(number=7).serving() as stranger:
-        first.urls, stranger.has_users = [stranger.url], True
+        first.urls = [stranger.url]
+        stranger.has_users = True
         async with watching(first, Credentials("root", "secret")) as watched:
             await watched.until(lambda: stranger.calls)
             await watched.more_statuses(10)
@@ -57,7 +59,8 @@ async def test_local_server_at_the_address_of_a_tunnelled_member_gets_no_passwor
 async def test_members_are_watched_if_only_the_first_advertises_a_wrong_url() -> None:
     first = FakeMember()
     async with FakeMember(number=2).serving() as second:
-        first.urls, first.members = [CLOSED], {2: [second.url]}
+        first.urls = [CLOSED]
+        first.members = {2: [second.url]}
         async with watching(first) as watched:
             await watched.until(lambda: watched.found)
     assert watched.found["n2"].port == second.port

@@ -41,8 +41,11 @@ def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence
 def test_wal_fsync_latency_is_that_since_the_last_metrics() -> None:
     (writes,) = written_between((50, 50, 50, 50), (50, 150, 152, 153))
     stats = writes.stats
-    assert (writes.name, writes.recommended_ms, writes.slow) == ("WAL fsync", 10, 3)
-    assert (stats.count, stats.max_value_ms) == (103, 256.0)
+    assert writes.name == "WAL fsync"
+    assert writes.recommended_ms == 10
+    assert writes.slow == 3
+    assert stats.count == 103
+    assert stats.max_value_ms == 256.0
     assert stats.p50_value_ms == pytest.approx(1.515)
     assert written_between((5, 5, 5, 5), (5, 5, 5, 5)) == ()
 

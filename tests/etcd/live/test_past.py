@@ -114,7 +114,8 @@ async def test_log_of_a_member_that_is_down_is_read_without_secrets(
     for module in (direct, past):
         monkeypatch.setattr(module, "has_log_here", lambda address: address.port == 1)
     sizes: list[int] = []
-    tasks, config = Tasks(), config_of("etcd://127.0.0.1:1,etcd://127.0.0.2:2")
+    tasks = Tasks()
+    config = config_of("etcd://127.0.0.1:1,etcd://127.0.0.2:2")
     config = await with_logged_past(config, 0, tasks, lambda done, _total: sizes.append(done))
     await tasks.close()
     assert config.past is not None

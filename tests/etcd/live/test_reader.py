@@ -29,8 +29,12 @@ def test_status_has_its_request_time_and_the_delay_beyond_the_network() -> None:
     response = {"header": HEADER, "leader": "2", "raftTerm": "3", "errors": ["memberID:2 alarm:NOSPACE ", "no leader"]}
     cluster.respond("a:1", STATUS, {"took_ms": 300, "connect_ms": 100, "response": response})
     status = cluster.report("a:1").statuses[-1]
-    assert (status.after_ns, status.at_ns, status.delay_ms) == (at(2) - 300_000_000, at(2), 100)
-    assert (status.role, status.leader, status.alarms) == (Role.FOLLOWER, "b", (Alarm("no_space", "b"),))
+    assert status.after_ns == at(2) - 300_000_000
+    assert status.at_ns == at(2)
+    assert status.delay_ms == 100
+    assert status.role == Role.FOLLOWER
+    assert status.leader == "b"
+    assert status.alarms == (Alarm("no_space", "b"),)
 
 
 def test_member_whose_status_times_out_is_known_from_its_member_list() -> None:
@@ -38,7 +42,9 @@ def test_member_whose_status_times_out_is_known_from_its_member_list() -> None:
     cluster.respond("a:1", MEMBER_LIST, {"header": HEADER, "members": cluster.members})
     cluster.respond("a:1", STATUS, {"took_ms": 3000})
     report = cluster.report("a:1")
-    assert (report.node, report.status, set(cluster.state.members)) == ("a", None, {"a", "b"})
+    assert report.node == "a"
+    assert report.status is None
+    assert set(cluster.state.members) == {"a", "b"}
     assert report.timed_out is not None
     cluster.fail("a:1", Cause.TIMEOUT)
     assert cluster.report("a:1").timed_out is None
@@ -51,8 +57,13 @@ def test_measurement_has_the_counts_of_its_interval() -> None:
     cluster.run(126)
     report = cluster.report("a:1")
     last = report.measurements[-1]
-    assert (last.since_ns, last.at_ns, last.syncs, last.sync_ms, last.size_bytes) == (at(123), at(125), 4, 250, None)
-    assert (last.links, last.links_since_ns) == (2, at(121))
+    assert last.since_ns == at(123)
+    assert last.at_ns == at(125)
+    assert last.syncs == 4
+    assert last.sync_ms == 250
+    assert last.size_bytes is None
+    assert last.links == 2
+    assert last.links_since_ns == at(121)
     cluster.run(180)
     trend = [(item.at_ns, item.used_bytes) for item in cluster.report("a:1").trend]
     assert trend == [(at(second), 500) for second in (1, 61, *range(121, 302, 6))]
@@ -90,7 +101,9 @@ def test_restart_drops_what_the_old_process_reported_but_a_lost_connection_does_
     assert len(cluster.report("b:1").data_hashes) == 1
     cluster.respond("b:1", METRICS, Scrape(5, {}, uptime_s=1, has_restarted=True))
     report = cluster.report("b:1")
-    assert (report.data_hashes, report.statuses, len(report.measurements)) == ((), (), 1)
+    assert report.data_hashes == ()
+    assert report.statuses == ()
+    assert len(report.measurements) == 1
     assert report.restart is not None
     assert report.restart.value == Restart(at(3), 100 * NS, NS)
 
@@ -109,14 +122,16 @@ def test_learner_waits_for_its_name_in_the_list_of_another_member() -> None:
     assert cluster.report("b:1").status is None
     cluster.members[1]["name"] = "b"
     cluster.run(1)
-    assert (cluster.report("b:1").node, cluster.report("b:1").statuses[-1].leader) == ("b", "a")
+    assert cluster.report("b:1").node == "b"
+    assert cluster.report("b:1").statuses[-1].leader == "a"
 
 
 def test_promoted_learner_votes_although_an_older_member_list_was_read_later() -> None:
     cluster = PolledCluster()
     old = [cluster.members[0], cluster.members[1] | {"isLearner": True}]
     for number, members in ((1, old), (2, old), (2, cluster.members), (1, old), (1, cluster.members)):
-        header, address = HEADER | {"member_id": str(number)}, cluster.responding[number - 1]
+        header = HEADER | {"member_id": str(number)}
+        address = cluster.responding[number - 1]
         cluster.respond(address, MEMBER_LIST, {"header": header, "members": members})
         cluster.respond(address, STATUS, {"took_ms": 1, "response": {"header": header, "leader": "1", "raftTerm": "2"}})
     assert [member.is_learner for member in cluster.state.members.values()] == [False, False]

@@ -28,7 +28,9 @@ def test_killed_leader_is_replaced_and_its_restart_is_seen() -> None:
     assert [body.new_leader for body in bodies_of("leader_killed") if isinstance(body, LeaderChange)] == ["n2", "n1"]
     health = state_at("leader_killed", 18).health
     assert health.members["n2"].reachability is Reachability.UNREACHABLE
-    assert (health.level, health.leader, health.tolerance) == (Health.DEGRADED, "n1", 0)
+    assert health.level == Health.DEGRADED
+    assert health.leader == "n1"
+    assert health.tolerance == 0
     state = state_at("leader_killed", 30)
     assert state.health.level is Health.HEALTHY
     assert [observer.node for observer in state.observers.values() if observer.report.restart] == ["n2"]
@@ -37,7 +39,8 @@ def test_killed_leader_is_replaced_and_its_restart_is_seen() -> None:
 @pytest.mark.slow
 def test_cluster_without_quorum_is_critical() -> None:
     health = state_at("no_quorum", 20).health
-    assert (health.level, health.leader) == (Health.CRITICAL, None)
+    assert health.level == Health.CRITICAL
+    assert health.leader is None
     assert state_at("no_quorum", 40).health.writes is Writes.WORKING
 
 
@@ -45,7 +48,9 @@ def test_member_without_a_leader_is_partitioned_while_the_others_have_one() -> N
     state = state_at("follower_partitioned", 16)
     health = state.health
     assert health.members["n2"].reachability is Reachability.PARTITIONED
-    assert (health.level, health.leader, health.tolerance) == (Health.DEGRADED, "n1", 0)
+    assert health.level == Health.DEGRADED
+    assert health.leader == "n1"
+    assert health.tolerance == 0
     links = {observer.node: observer.report.measurements[-1].links for observer in state.observers.values()}
     assert links == {"n1": 1, "n2": 0, "n3": 1}
     assert state_at("follower_partitioned", 30).health.level is Health.HEALTHY
@@ -56,7 +61,8 @@ def test_member_without_a_leader_is_partitioned_while_the_others_have_one() -> N
 def test_learner_does_not_vote_even_before_it_has_started(at_s: int, members: int, voters: int) -> None:
     state = state_at("learner_and_members", at_s)
     assert state.health.votes is not None
-    assert (len(state.members), state.health.votes.voters) == (members, voters)
+    assert len(state.members) == members
+    assert state.health.votes.voters == voters
 
 
 def test_member_that_gets_its_name_at_its_first_start_was_added_once() -> None:

@@ -12,7 +12,8 @@ def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incid
     cluster = PolledCluster()
     cluster.load.more_members.append({"ID": "171", "name": "a", "clientURLs": ["http://d:1"]})
     cluster.run(2)
-    assert (cluster.state.health.leader, set(cluster.state.members)) == ("a", {"a", "b", "c", "ab"})
+    assert cluster.state.health.leader == "a"
+    assert set(cluster.state.members) == {"a", "b", "c", "ab"}
     cluster.load.more_members.clear()
     cluster.run(3)
     assert set(cluster.state.members) == {"a", "b", "c"}
@@ -39,7 +40,8 @@ def test_member_that_was_started_without_a_name_has_its_id() -> None:
 
 def test_member_that_was_never_started_counts_for_the_quorum_unless_it_is_a_learner() -> None:
     health = state_at("learner_and_members", 9).health
-    assert (health.level, health.tolerance) == (Health.DEGRADED, 1)
+    assert health.level == Health.DEGRADED
+    assert health.tolerance == 1
 
 
 @pytest.mark.parametrize("value", [1e300, -5, float("nan"), "x"])
@@ -47,4 +49,5 @@ def test_impossible_metrics_are_ignored(value: object) -> None:
     cluster = PolledCluster()
     cluster.respond("a", METRICS, {"took_ms": 1, "values": {"etcd_mvcc_db_total_size_in_bytes": value}})
     cluster.run(2)
-    assert (cluster.state.health.level, cluster.state.observers["a:1"].traffic.malformed) == (Health.HEALTHY, 1)
+    assert cluster.state.health.level == Health.HEALTHY
+    assert cluster.state.observers["a:1"].traffic.malformed == 1

@@ -67,7 +67,8 @@ async def test_follower_is_rarely_asked_for_its_members_while_it_applies_only_wr
     member = FakeMember(statuses[0])
     async with watching(member) as watched:
         await watched.more_statuses(5)
-        before, member.statuses = member.count(Call.MEMBER_LIST), [*statuses[1:]]
+        before = member.count(Call.MEMBER_LIST)
+        member.statuses = [*statuses[1:]]
         await watched.more_statuses(10)
     assert member.count(Call.MEMBER_LIST) - before == lists
 
@@ -79,7 +80,8 @@ async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
     times_ns = [observation.received_ns for observation in watched.observations if observation.source == STATUS]
     assert times_ns[-1] - times_ns[0] > 18 * NS // 50  # see `short_periods`
     (observer,) = fold(ClusterState(), watched.observations[0])[0].observers.values()
-    assert (observer.capabilities.status_period_ns, observer.capabilities.slowdown) == (2 * NS, 2)
+    assert observer.capabilities.status_period_ns == 2 * NS
+    assert observer.capabilities.slowdown == 2
 
 
 @pytest.mark.slow
@@ -189,10 +191,8 @@ async def test_check_of_a_learner_counts_no_members() -> None:
     ):
         await steps[CheckStep.MEMBER_STATUS]()
         found = await steps[CheckStep.MEMBERS]()
-    assert (found.text, found.advice) == (
-        "1 is a learner, and does not know the other members.",
-        "Connect to a voting member.",
-    )
+    assert found.text == "1 is a learner, and does not know the other members."
+    assert found.advice == "Connect to a voting member."
 
 
 @pytest.mark.slow
@@ -211,7 +211,8 @@ async def test_odd_response_is_a_connection_problem_and_polling_continues(odd: R
 @pytest.mark.parametrize("is_tunnel", [True, False])
 async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool) -> None:
     member = FakeMember()
-    member.members, member.urls = {}, ["http://127.0.0.1:1"] if is_tunnel else []
+    member.members = {}
+    member.urls = ["http://127.0.0.1:1"] if is_tunnel else []
     async with watching(member) as watched:
         await watched.more_statuses()
         with pytest.MonkeyPatch.context() as patch:
@@ -223,4 +224,5 @@ async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool)
     [condition] = find_conditions(state).conditions
     assert condition.severity is Severity.CRITICAL
     for text in (condition.text, f"{state.health.headline} {state.health.detail}"):
-        assert ("tunnel" in text, "down" in text) == (is_tunnel, not is_tunnel)
+        assert ("tunnel" in text) == is_tunnel
+        assert ("down" in text) == (not is_tunnel)

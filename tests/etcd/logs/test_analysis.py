@@ -34,7 +34,8 @@ def _leaders(history: LogHistory) -> list[tuple[str, int | None]]:
 
 @pytest.mark.parametrize("case", TRUTHS)
 def test_every_fault_is_named_and_every_outage_contains_the_truth(case: str) -> None:
-    history, truth = whole_history(case), TRUTHS[case]
+    history = whole_history(case)
+    truth = TRUTHS[case]
     assert Counter(" ".join((fault.cause, *fault.members)) for fault in _faults(history)) == Counter(truth.faults)
     outages = [outage for outage in history.outages if not outage.is_refused]
     for outage, (began, ended) in zip(outages, truth.outages, strict=True):
@@ -58,7 +59,8 @@ def test_the_text_says_how_a_member_was_stopped() -> None:
 
 
 def _assert_nothing_false(case: str, history: LogHistory) -> None:
-    whole, truth = whole_history(case), TRUTHS[case]
+    whole = whole_history(case)
+    truth = TRUTHS[case]
     true_names = {member.member_id: member.name for member in whole.members}
     names = {member.name: true_names.get(member.member_id, member.name) for member in history.members}
     leaders = {(step.term, step.leader) for step in whole.steps}
@@ -129,7 +131,8 @@ def test_restarts_of_the_whole_cluster_are_no_crash_loop_and_no_stop_begins_too_
 def test_a_restart_that_nobody_saw_claims_no_time_before_its_first_line() -> None:
     (history,) = histories_of({"m2.log": real_lines("slow-timeouts")["m2.log"]})
     (stop,) = (fault for fault in history.faults if fault.members == ("m2",))
-    assert (stop.since_ns, stop.is_begin_seen) == (stop.lines[0].at_ns, False)
+    assert stop.since_ns == stop.lines[0].at_ns
+    assert stop.is_begin_seen is False
 
 
 def test_a_clock_that_is_set_back_is_no_loss_of_data() -> None:
@@ -153,7 +156,8 @@ def test_a_promotion_is_named_although_its_line_names_no_member() -> None:
 def test_without_pre_votes_a_member_that_returns_forces_an_election() -> None:
     history = whole_history("one-way-cut-3.4")  # in the old text format
     partition, election = _faults(history)
-    assert (partition.cause, partition.members) == ("partitioned", ("n3",))
+    assert partition.cause == "partitioned"
+    assert partition.members == ("n3",)
     assert election.text == "n3 responded with a higher term, which forced an election."
     assert contains(history.outages[0].began_ns, "09:34:35.74")
 
@@ -188,14 +192,16 @@ def test_a_leader_that_logs_but_sends_no_heartbeat_probably_waits_for_its_disk()
 def test_a_member_whose_log_just_ends_is_not_stopped() -> None:
     files = {name: lines[:70] for name, lines in real_lines("paused-leader").items()}
     (history,) = histories_of(files)
-    assert (history.faults, history.outages) == ((), ())
+    assert history.faults == ()
+    assert history.outages == ()
 
 
 def _elections(count: int) -> list[LogFile]:
     """Return the logs of three members that take turns to lead, every 6 s."""
     lines: dict[str, list[LogLine]] = {member: [] for member in "abc"}
     for term in range(2, count + 2):
-        old, new = "abc"[(term - 1) % 3], "abc"[term % 3]
+        old = "abc"[(term - 1) % 3]
+        new = "abc"[term % 3]
         messages = [
             (new, f"{new} became pre-candidate at term {term - 1}"),
             (new, f"{new} became leader at term {term}"),

@@ -17,7 +17,8 @@ from tests.support.etcd.real_logs import real_lines
 def descriptions(folder: Path, prefix: str = "") -> list[IncidentDescription]:
     for name, lines in real_lines("stops").items():
         (folder / name).write_bytes(b"".join(prefix.format(name).encode() + line for line in lines))
-    state, found = ClusterState(), dict[tuple[str, int], Incident]()
+    state = ClusterState()
+    found = dict[tuple[str, int], Incident]()
     for observation in read_contents(sorted(folder.iterdir()), lambda *_progress: None).observations:
         state, events = fold(state, observation)
         found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}

@@ -80,7 +80,8 @@ DAMAGES: Final[Mapping[str, Callable[[Files, random.Random], Files]]] = {
 
 def damaged(case: str, damage: str, seed: int) -> Files:
     """Return the logs of all members or of some, with that damage."""
-    chance, files = random.Random(f"{case} {damage} {seed}"), real_lines(case)
+    chance = random.Random(f"{case} {damage} {seed}")
+    files = real_lines(case)
     names = chance.sample(sorted(files), chance.choice([len(files), chance.randint(1, len(files))]))
     return DAMAGES[damage]({name: files[name] for name in names}, chance)
 

@@ -61,7 +61,8 @@ def history(
 
 
 def folded(past: LogHistory, until: float = 30 * DAY_S) -> tuple[ClusterState, list[Event]]:
-    state, events = ClusterState(), list[Event]()
+    state = ClusterState()
+    events = list[Event]()
     for observation in observations_of(past):
         if observation.received_ns <= at(until):
             state, found = fold(state, observation)
@@ -84,7 +85,8 @@ KILLED: Final = history(
 
 def test_loss_of_the_leader_is_not_attributed_to_a_member() -> None:
     (lost,) = (event for event in folded(KILLED)[1] if event.type == "leader_lost")
-    assert (lost.observer, "later log lines show" in summary(lost)) == ("", True)
+    assert lost.observer == ""
+    assert ("later log lines show" in summary(lost)) is True
 
 
 def test_member_that_only_voted_is_not_called_a_candidate() -> None:
@@ -98,26 +100,34 @@ def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -
     state, events = folded(history())
     assert len(list(observations_of(history()))) < 20
     assert [event.type for event in events] == ["leader_change"]
-    assert (state.now_ns, state.gaps, state.blind_spans[1:]) == (at(30 * DAY_S), (), ())
+    assert state.now_ns == at(30 * DAY_S)
+    assert state.gaps == ()
+    assert state.blind_spans[1:] == ()
     health = assess(folded(history(), 10)[0], at(9 * DAY_S))
     assert health.text == "No fault logged. a is leader. The logs do not show whether writes work."
-    assert (health.level, health.writes) == (Health.UNKNOWN, Writes.UNKNOWN)
+    assert health.level == Health.UNKNOWN
+    assert health.writes == Writes.UNKNOWN
 
 
 def test_incident_has_the_true_times_and_the_line_as_evidence() -> None:
     (incident,) = incidents(KILLED)
     assert summaries(KILLED) == ["a was down for 30 s; b took over; there was no leader for 1.5 to 2.0 s"]
-    assert (incident.since_ns, incident.until_ns, incident.severity) == (at(100), at(130), Severity.WARNING)
+    assert incident.since_ns == at(100)
+    assert incident.until_ns == at(130)
+    assert incident.severity == Severity.WARNING
     assert incident.votes == Votes(2, 3, 2)
     first, elected = describe_incident(incident, folded(KILLED)[0], UTC).evidence
-    assert (first.source, elected.source) == ("b.log:77", "b.log:3")
+    assert first.source == "b.log:77"
+    assert elected.source == "b.log:3"
     assert first.message is not None
     assert '"msg":"sign","took":"2s"' in first.message.text
 
 
 def test_view_follows_the_election_and_survives_a_checkpoint() -> None:
-    during, after = folded(KILLED, 101)[0], folded(KILLED, 110)[0]
-    assert (during.health.has_leader, after.health.leader) == (False, "b")
+    during = folded(KILLED, 101)[0]
+    after = folded(KILLED, 110)[0]
+    assert during.health.has_leader is False
+    assert after.health.leader == "b"
     assert after.health.members["a"].reachability is Reachability.UNREACHABLE
     assert restore(store(during)) == replace(during, pending_events=restore(store(during)).pending_events)
 
@@ -134,7 +144,8 @@ def test_member_is_unknown_outside_its_log() -> None:
 def test_time_without_any_log_has_no_known_leader() -> None:
     members = tuple(replace(member, covered=((at(0), at(50)), (at(90), at(99)))) for member in history().members)
     past = replace(history(led(90, "a", 2)), members=members)
-    assert (folded(past, 60)[0].health.leader, folded(past)[0].health.leader) == (None, "a")
+    assert folded(past, 60)[0].health.leader is None
+    assert folded(past)[0].health.leader == "a"
     assert [(span.since_ns, span.until_ns) for span in folded(past)[0].blind_spans] == [(at(50), at(90))]
 
 
@@ -185,7 +196,8 @@ def test_cause_without_a_beginning_does_not_get_that_of_its_effect() -> None:
 def test_follower_that_is_down_does_not_explain_a_transfer() -> None:
     faults = [fault("stopped", "c", 10, None), fault("leader_change", "", 100, 100, is_lost=False)]
     (stopped,) = incidents(history(led(100, "b", 3, "ab"), faults))
-    assert (stopped.new_leader, stopped.text()) == ("b", "c is down")
+    assert stopped.new_leader == "b"
+    assert stopped.text() == "c is down"
 
 
 def test_fault_that_a_better_cause_hides_for_a_while_stays_one_incident() -> None:
@@ -213,7 +225,9 @@ def test_no_sentence_is_about_a_monitor(cause: str) -> None:
 def test_damaged_observation_is_counted_and_ignored(conclusion: str) -> None:
     damaged = Observation("a", 1, at(31 * DAY_S), Kind.LOG, f'{{"conclusion":{conclusion}}}')
     state, _events = fold(folded(history())[0], damaged)
-    assert (state.observers["a"].traffic.malformed, state.health.leader, state.health.findings) == (1, "a", ())
+    assert state.observers["a"].traffic.malformed == 1
+    assert state.health.leader == "a"
+    assert state.health.findings == ()
 
 
 def test_how_a_process_ended_is_said_only_of_that_member() -> None:

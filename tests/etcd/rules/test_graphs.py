@@ -16,7 +16,8 @@ def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
         for key, series in cluster.series.items()
         if (key.kind, key.observer) == ("measured", "b:1")
     }
-    assert (found["quota"], found["syncs"]) == ([25, 25, 25], [3, 3])
+    assert found["quota"] == [25, 25, 25]
+    assert found["syncs"] == [3, 3]
     assert found.keys() == GRAPHS.keys() - {"backend_commit"}
 
 

@@ -100,13 +100,15 @@ async def test_user_gets_the_own_name_of_a_peer_only_if_it_gives_the_same_login(
 
 async def test_cancelled_password_causes_no_failed_login_and_is_not_asked_again(laptop: Laptop) -> None:
     laptop.configure("PubkeyAuthentication no")
-    node, user = laptop.add_node("cp1"), User([None, PASSWORD])
+    node = laptop.add_node("cp1")
+    user = User([None, PASSWORD])
     laptop.add_node("cp2")
     async with machines_of(user.ask, "Prod", "Prod>cp2") as (machine, peer):
         for item in (machine, machine, peer):
             assert "Reconnect" in await message_of(item, Cause.SSH_CANCELLED)
         await until(lambda: not node.processes())
-        assert (len(user.questions), node.log("Failed")) == (1, [])
+        assert len(user.questions) == 1
+        assert node.log("Failed") == []
         machine.retry_now()
         await become_root(machine)
 
@@ -253,7 +255,8 @@ async def run_ssh(*arguments: str) -> int:
 
 
 async def test_control_master_of_the_user_is_used_for_its_own_host_only_and_stays_open(laptop: Laptop) -> None:
-    first, second = laptop.add_node("cp1"), laptop.add_node("cp2")
+    first = laptop.add_node("cp1")
+    second = laptop.add_node("cp2")
     # The path of a socket must be short.
     with tempfile.TemporaryDirectory() as folder:
         laptop.configure("ControlMaster auto", f"ControlPath {folder}/shared", "ControlPersist yes")

@@ -249,7 +249,8 @@ def test_account_file_is_private(database: AccountDatabase, caplog: pytest.LogCa
 
 @posix_files
 def test_other_files_are_rejected_and_not_changed(tmp_path: Path) -> None:
-    text, other = tmp_path / "text", tmp_path / "other.sqlite"
+    text = tmp_path / "text"
+    other = tmp_path / "other.sqlite"
     text.write_text("not a database, though it is long enough to have been one" * 20)
     with closing(sqlite3.connect(other)) as connection, connection:
         connection.execute("CREATE TABLE account (username)")
@@ -309,7 +310,8 @@ async def test_deleted_account_file_blocks_logins_and_is_logged_once(
     other = AccountDatabase(database.path)
     add(other, "bob")
     await file.reload()
-    assert (file.find("ada"), file.find("bob")) == (None, Account("bob", AccountRole.ADMIN, 1))
+    assert file.find("ada") is None
+    assert file.find("bob") == Account("bob", AccountRole.ADMIN, 1)
     assert isinstance(await file.verify("bob", SECRET), Account)
     other.close()
 

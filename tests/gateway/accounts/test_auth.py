@@ -85,7 +85,10 @@ async def test_access_token_has_user_session_and_expiry(auth: AuthService) -> No
     assert claims["exp"] - claims["iat"] == 900 == answer.expires_in
     grant = auth.check(answer.token)
     assert grant is not None
-    assert (grant.username, grant.role, grant.is_admin, grant.sid) == ("admin", AccountRole.ADMIN, True, claims["sid"])
+    assert grant.username == "admin"
+    assert grant.role == AccountRole.ADMIN
+    assert grant.is_admin is True
+    assert grant.sid == claims["sid"]
 
 
 @pytest.mark.parametrize(
@@ -98,7 +101,8 @@ async def test_failed_login_returns_no_token(auth: AuthService, username: str, p
 async def test_readonly_user_is_not_an_admin(auth: AuthService) -> None:
     grant = auth.check((await log_in(auth, "viewer", "viewer123")).token)
     assert grant is not None
-    assert (grant.role, grant.is_admin) == (AccountRole.READONLY, False)
+    assert grant.role == AccountRole.READONLY
+    assert grant.is_admin is False
 
 
 async def test_logins_are_counted_by_outcome(clock: SecondsClock) -> None:
@@ -142,7 +146,8 @@ async def test_refresh_token_works_once_and_keeps_the_session(auth: AuthService,
 async def test_refresh_token_reuse_revokes_the_session(auth: AuthService, caplog: pytest.LogCaptureFixture) -> None:
     ended: list[Any] = []
     auth.listen(ended.append)
-    first, other = await log_in(auth), await log_in(auth)
+    first = await log_in(auth)
+    other = await log_in(auth)
     second = refreshed(auth, first)
     assert second is not None
     third = refreshed(auth, second)
@@ -154,10 +159,8 @@ async def test_refresh_token_reuse_revokes_the_session(auth: AuthService, caplog
     assert auth.session_state(sid_of(first)) is SessionState.REVOKED
     assert auth.check(other.token) is not None
     (record,) = caplog.records
-    assert (record.levelno, record.getMessage()) == (
-        logging.WARNING,
-        f"a refresh token of admin was used twice: session {sid_of(first)[:8]} is revoked",
-    )
+    assert record.levelno == logging.WARNING
+    assert record.getMessage() == f"a refresh token of admin was used twice: session {sid_of(first)[:8]} is revoked"
 
 
 async def test_forged_refresh_token_revokes_nothing(auth: AuthService) -> None:
@@ -335,7 +338,8 @@ async def test_expired_signing_keys_are_removed(clock: SecondsClock) -> None:
 
 
 async def test_logout_revokes_only_its_session(auth: AuthService) -> None:
-    first, other = await log_in(auth), await log_in(auth)
+    first = await log_in(auth)
+    other = await log_in(auth)
     auth.log_out(sid_of(first))
     assert auth.check(first.token) is None
     assert refreshed(auth, first) is None

@@ -72,11 +72,13 @@ async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: Served) 
     await served.log_in("viewer", "viewer123")
     viewer = served.headers
     status, text = await served.ask("POST", path, headers=admin, json={"username": "viewer"})
-    assert (status, json.loads(text)) == (200, {"ok": True, "logins": 1})
+    assert status == 200
+    assert json.loads(text) == {"ok": True, "logins": 1}
     assert await served.ask("POST", "/api/auth/logout", headers=viewer) == (401, "Invalid token\n")
     assert await is_alive(socket)
     status, text = await served.ask("POST", path, headers=admin, json={"all": True})
-    assert (status, json.loads(text)) == (200, {"ok": True, "logins": 1})
+    assert status == 200
+    assert json.loads(text) == {"ok": True, "logins": 1}
     assert await close_of(socket) == REVOKED
     assert await served.ask("POST", path, headers=admin, json={"all": True}) == (401, "Invalid token\n")
 

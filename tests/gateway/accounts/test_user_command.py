@@ -83,7 +83,8 @@ def test_first_account_is_added_after_entering_the_password_twice(
 ) -> None:
     terminal.answers = [SECRET, SECRET]
     code, out, err = run("add", "ada", "--role", "admin")
-    assert (code, err) == (0, "")
+    assert code == 0
+    assert err == ""
     assert out == (
         f"Added ada as an admin to {database.path}\n"
         "If helios-gateway uses another file, set `file` under [accounts] in its configuration\n"
@@ -117,7 +118,8 @@ def test_password_and_role_can_be_changed(run: Run, add: Callable[..., None], da
     entry = database.find("ada")
     assert entry is not None
     assert CHEAP.is_correct("другой пароль", entry.hash)
-    assert (entry.account.role, entry.account.revision) == ("user", 3)
+    assert entry.account.role == "user"
+    assert entry.account.revision == 3
 
 
 @pytest.mark.parametrize(
@@ -147,7 +149,8 @@ def test_wrong_user_command_prints_one_line_and_exits_with_2(
     run: Run, arguments: list[str], says: str, database: AccountDatabase
 ) -> None:
     code, out, err = run(*arguments)
-    assert (code, out) == (2, "")
+    assert code == 2
+    assert out == ""
     assert says in err
     assert err.count("\n") == 1
     assert err.startswith("helios-gateway: ")
@@ -184,7 +187,8 @@ def test_failed_user_command_prints_one_line_and_exits_with_1(
     before = database.list_accounts()
     terminal.answers = list(answers)
     code, out, err = run(*arguments)
-    assert (code, out) == (1, "")
+    assert code == 1
+    assert out == ""
     assert says in err
     assert err.count("\n") == 1
     assert SECRET not in err
@@ -262,7 +266,8 @@ def test_without_a_terminal_no_password_is_asked(tmp_path: Path) -> None:
         text=True,
         timeout=180,
     )
-    assert (ended.returncode, ended.stdout) == (1, "")
+    assert ended.returncode == 1
+    assert ended.stdout == ""
     assert ended.stderr == (
         "helios-gateway: cannot ask for the password without a terminal: use --password-file FILE\n"
     )

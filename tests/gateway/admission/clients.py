@@ -48,7 +48,8 @@ async def witness(served: Served) -> AsyncIterator[None]:
         yield
         await ws.send_str('{"type":"ping"}')
         pong = await ws.receive_json(timeout=60)
-        assert (pong["type"], pong["prev"]) == ("pong", last["seq"])
+        assert pong["type"] == "pong"
+        assert pong["prev"] == last["seq"]
 
 
 async def closed(ws: aiohttp.ClientWebSocketResponse[bool]) -> tuple[int | None, list[str]]:

@@ -181,7 +181,8 @@ async def test_login_and_socket_work_over_tls(secure: Secure) -> None:
 
 
 async def test_closing_a_websocket_over_tls_logs_no_error(secure: Secure, caplog: pytest.LogCaptureFixture) -> None:
-    hub, connections = secure.gateway.hub, secure.gateway.client_limits.connections
+    hub = secure.gateway.hub
+    connections = secure.gateway.client_limits.connections
     for closing_side in ("client", "gateway", "both"):
         async with await secure.open() as socket:
             if closing_side != "client":
@@ -263,7 +264,9 @@ def test_temporarily_missing_certificate_does_not_fail(authority: Authority, cer
 def test_invalid_certificate_is_one_sentence(authority: Authority, tmp_path: Path) -> None:
     other = authority.issue()
     mine = (authority.certificate, authority.key)
-    foreign, encrypted, nonsense = tmp_path / "foreign.pem", tmp_path / "encrypted.pem", tmp_path / "nonsense.pem"
+    foreign = tmp_path / "foreign.pem"
+    encrypted = tmp_path / "encrypted.pem"
+    nonsense = tmp_path / "nonsense.pem"
     foreign.write_bytes(other.private_key_pem.bytes())
     key = load_pem_private_key(authority.key.read_bytes(), None)
     secret = BestAvailableEncryption(b"key-secret")

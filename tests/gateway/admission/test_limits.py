@@ -22,7 +22,8 @@ async def test_socket_limit_per_user_does_not_affect_others(caplog: pytest.LogCa
         async with await served.open() as first:
             async with witness(served):
                 status, body, wait_s = await upgrade(served)
-                assert (status, wait_s) == (429, "5")
+                assert status == 429
+                assert wait_s == "5"
                 assert "admin has 2 open sockets, which is the maximum" in body
                 admin = dict(served.headers)
                 await served.log_in("viewer", "viewer123")
@@ -57,7 +58,8 @@ async def test_new_sockets_are_rate_limited_per_user_and_address(caplog: pytest.
             for last in range(2):
                 assert (await upgrade(served, f"192.0.2.{last}"))[0] == 101
             status, body, wait_s = await upgrade(served, "192.0.2.9")
-            assert (status, wait_s) == (429, "100")
+            assert status == 429
+            assert wait_s == "100"
             assert body == "Too many new sockets: try again in 100 s\n"
             admin = dict(served.headers)
             await served.log_in("viewer", "viewer123")
@@ -130,7 +132,8 @@ async def test_connection_limit_returns_503_with_retry_after() -> None:
 
 async def test_one_address_cannot_use_all_connections(caplog: pytest.LogCaptureFixture) -> None:
     async with serving(limits=replace(SLOW, connections_per_address=3)) as served:
-        connections, port = served.gateway.client_limits.connections, served.gateway.ports["node1"].number
+        connections = served.gateway.client_limits.connections
+        port = served.gateway.ports["node1"].number
         await until(lambda: len(connections) == 1)
         idle = [(await asyncio.open_connection("127.0.0.1", port))[1] for _ in range(2)]
         await until(lambda: len(connections) == 3)

@@ -26,7 +26,8 @@ async def test_wrong_passwords_cause_a_wait_with_retry_after(caplog: pytest.LogC
                 assert (await log_in(served, "nobody", "geheim", "192.0.2.1"))[0] == 401
             for _ in range(20):
                 status, body, wait_s = await log_in(served, "admin", "admin123", "192.0.2.1")
-                assert (status, body) == (429, '{"error":"Too many wrong passwords: try again in 300 s"}\n')
+                assert status == 429
+                assert body == '{"error":"Too many wrong passwords: try again in 300 s"}\n'
                 assert wait_s == "300"
             # Each address has free attempts of its own.
             assert (await log_in(served, "nobody", "geheim", "192.0.2.2"))[0] == 401
@@ -143,7 +144,8 @@ async def test_full_login_queue_returns_503_with_retry_after(
     await asyncio.sleep(0)
     refused = await guesses.attempt("geheim4", "192.0.2.1", look)
     assert isinstance(refused, web.Response)
-    assert (refused.status, refused.headers["Retry-After"]) == (503, "1")
+    assert refused.status == 503
+    assert refused.headers["Retry-After"] == "1"
     assert refused.text == "Too many concurrent logins: try again in 1 s\n"
     is_looked_at.set()
     assert await asyncio.gather(*attempts) == [LoginFailure.WRONG] * 3

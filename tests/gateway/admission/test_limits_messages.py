@@ -88,7 +88,8 @@ async def test_subscription_rate_limit_keeps_the_last_subscription(caplog: pytes
                 for _ in range(2):
                     await ws.send_str('{"type":"unsubscribe"}')
                 code, errors = await closed(ws)
-            assert (code, len(errors)) == (4429, 1)
+            assert code == 4429
+            assert len(errors) == 1
         assert served.gateway.metrics.abused["subscribe_rate"] == 3
     assert logged(caplog, "subscriptions per second") == 1
 
@@ -101,7 +102,8 @@ async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, top
         first = await ws.receive_json(timeout=60)
         await ws.send_str(json.dumps({"type": "subscribe", "data": {topic: value}}))
         error = await ws.receive_json(timeout=60)
-        assert (error["type"], error["prev"]) == ("error", first["seq"])
+        assert error["type"] == "error"
+        assert error["prev"] == first["seq"]
         assert f"data.{topic}" in error["data"]["error"]
         # The old subscription remains.
         served.gateway.hub.publish(NodeEvent("node1", PeerChange("node4", "added", "")))
@@ -149,7 +151,8 @@ async def test_repeated_malformed_messages_close_the_socket(caplog: pytest.LogCa
                 for _ in range(4):
                     await ws.send_str('{"type":"subscribe","data":"geheim"}')
                 code, errors = await closed(ws)
-            assert (code, len(errors)) == (4429, 4)
+            assert code == 4429
+            assert len(errors) == 4
             assert errors[-1].endswith("too many such messages")
         assert served.gateway.metrics.abused["malformed"] == 4
     assert logged(caplog, "it sends malformed messages") == 1
@@ -159,7 +162,8 @@ async def test_too_large_message_closes_the_socket(served: Served, caplog: pytes
     async with await served.open() as ws, witness(served):
         await ws.send_str("geheim" + "x" * (64 << 10))
         code, errors = await closed(ws)
-        assert (code, errors) == (1009, [])
+        assert code == 1009
+        assert errors == []
         await until(lambda: served.gateway.hub.client_count("node1") == 1)
         assert served.gateway.metrics.abused["message_size"] == 1
         assert served.gateway.metrics.closed[1009] == 1

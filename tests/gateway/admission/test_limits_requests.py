@@ -31,7 +31,9 @@ async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: p
             assert b" 408 " in await raw(port, head % 50 + b'{"password":"geheim"')
             assert b" 413 " in await raw(port, head % 600 + b"geheim" * 100)
         refused = served.gateway.metrics.refused
-        assert (refused["header_time"], refused["body_time"], refused["body_size"]) == (1, 1, 1)
+        assert refused["header_time"] == 1
+        assert refused["body_time"] == 1
+        assert refused["body_size"] == 1
     assert logged(caplog, "no complete request header within 0.1 s") == 1
     assert logged(caplog, "body did not arrive in time") == 1
     assert logged(caplog, "body is too large") == 1
@@ -136,7 +138,8 @@ async def test_disconnect_within_a_body_is_not_logged_as_an_error(
     served: Served, caplog: pytest.LogCaptureFixture
 ) -> None:
     gateway = served.gateway
-    port, before = gateway.ports["node1"].number, len(gateway.client_limits.connections)
+    port = gateway.ports["node1"].number
+    before = len(gateway.client_limits.connections)
     _, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(b'POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: 50\r\n\r\n{"pass')
     await until(lambda: len(gateway.client_limits.connections) == before + 1)
@@ -213,7 +216,8 @@ async def test_faults_through_a_proxy_are_rejected(address: str, *, is_proxied: 
 
 async def test_behind_a_proxy_no_client_counts_as_local() -> None:
     async with serving(limits=SLOW, is_proxied=True) as served:
-        url, fault = f"{served.url}/api/demo/faults", {"fault": "stop", "node": "node1"}
+        url = f"{served.url}/api/demo/faults"
+        fault = {"fault": "stop", "node": "node1"}
         # Some proxies add no header.
         async with served.http.post(url, json=fault, headers=served.headers) as answer:
             assert answer.status == 403

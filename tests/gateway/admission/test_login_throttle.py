@@ -21,7 +21,9 @@ class Attacked:
     """The logins of ada. `guesses` counts the wrong passwords that were checked."""
 
     def __init__(self, accounts: AccountFile) -> None:
-        self.now_s, self.guesses, self.path = 0.0, 0, accounts.path
+        self.now_s = 0.0
+        self.guesses = 0
+        self.path = accounts.path
         self._throttle = LoginThrottle(
             Limits(), RejectionLog(Metrics(), lambda: self.now_s), accounts, lambda: self.now_s
         )

@@ -120,7 +120,8 @@ def test_success_resets_the_backoff() -> None:
         waits.add_failure("a", 0.0)
     assert waits.wait_s("a", 0.0) == 8.0
     waits.forget_failures("a")
-    assert (waits.wait_s("a", 0.0), len(waits._failures)) == (0.0, 0)
+    assert waits.wait_s("a", 0.0) == 0.0
+    assert len(waits._failures) == 0
     waits.add_failure("a", 0.0)
     assert waits.wait_s("a", 0.0) == 0.0
 

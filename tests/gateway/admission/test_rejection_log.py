@@ -13,14 +13,17 @@ from tests.support.gateway import Served
 
 
 def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCaptureFixture) -> None:
-    clock, metrics = SecondsClock(100.0), Metrics()
+    clock = SecondsClock(100.0)
+    metrics = Metrics()
     refusals = RejectionLog(metrics, clock)
     for tenth in range(31):
         clock.now_s = 100.0 + tenth / 10 + 1e-6
         refusals.count_rejection("origin", f"192.0.2.{tenth}", "no")
         refusals.count_abuse("malformed", "admin", "no")
         refusals.count_rejected_login("limited", "192.0.2.1", "no")
-    assert (metrics.refused["origin"], metrics.abused["malformed"], metrics.logins["limited"]) == (31, 31, 31)
+    assert metrics.refused["origin"] == 31
+    assert metrics.abused["malformed"] == 31
+    assert metrics.logins["limited"] == 31
     lines = [line for line in caplog.messages if "192.0.2.1:" not in line and "admin" not in line]
     assert lines == [
         "192.0.2.0: no",

@@ -177,7 +177,8 @@ def test_error_responses_were_tested(seen: Seen) -> None:
 
 def test_asyncapi_document_has_the_requested_host(seen: Seen) -> None:
     server = seen.asyncapi["servers"]["gateway"]
-    assert (server["host"], server["protocol"]) == (seen.host, "ws")
+    assert server["host"] == seen.host
+    assert server["protocol"] == "ws"
 
 
 @pytest.mark.parametrize("kind", SERVER_MESSAGE_TYPES)
@@ -223,7 +224,8 @@ async def test_api_documents_need_no_token(path: str, served: Served) -> None:
             assert answer.headers["Access-Control-Allow-Origin"] == "http://localhost:3000"
             assert answer.content_type == "application/json"
         async with http.post(served.url + path) as answer:
-            assert (answer.status, await answer.text()) == (405, "Method not allowed\n")
+            assert answer.status == 405
+            assert await answer.text() == "Method not allowed\n"
 
 
 async def test_asyncapi_document_behind_a_proxy_has_its_protocol() -> None:
@@ -233,7 +235,8 @@ async def test_asyncapi_document_behind_a_proxy_has_its_protocol() -> None:
         served.http.get(served.url + ASYNCAPI_PATH, headers=headers) as answer,
     ):
         server = (await answer.json())["servers"]["gateway"]
-    assert (server["host"], server["protocol"]) == ("localhost:8443", "wss")
+    assert server["host"] == "localhost:8443"
+    assert server["protocol"] == "wss"
 
 
 def _openapi_validator(seen: Seen, schema: dict[str, Any]) -> Draft202012Validator:
@@ -247,7 +250,12 @@ def _message_validator(seen: Seen, kind: str) -> Draft7Validator:
 
 def _places(part: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the container and key of every value in a message."""
-    inner = part.items() if isinstance(part, dict) else enumerate(part) if isinstance(part, list) else ()
+    if isinstance(part, dict):
+        inner = part.items()
+    elif isinstance(part, list):
+        inner = enumerate(part)
+    else:
+        inner = ()
     for key, value in inner:
         yield part, key
         yield from _places(value)

@@ -57,7 +57,8 @@ async def test_health_checks_and_metrics_allow_only_get(served: Served, path: st
     async with served.http.post(f"{served.url}{path}") as answer:
         assert answer.status == 405
     async with served.http.head(f"{served.url}{path}") as answer:
-        assert (answer.status, await answer.read()) == (200, b"")
+        assert answer.status == 200
+        assert await answer.read() == b""
 
 
 async def test_gateway_without_a_running_node_is_not_ready() -> None:

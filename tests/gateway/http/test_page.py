@@ -267,7 +267,8 @@ async def test_rejected_token_is_renewed_at_a_reconnect(page: Page) -> None:
 async def test_demo_is_watched_before_a_page_is_open(
     cluster: WatchedSimulation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    seen, overview = asyncio.Queue[dict[str, Any]](), cluster.overview
+    seen = asyncio.Queue[dict[str, Any]]()
+    overview = cluster.overview
     monkeypatch.setattr(cluster, "overview", lambda: seen.put_nowait(overview()))
     async with in_background(cluster.run(), "cluster"):
         await seen.get()

@@ -90,7 +90,8 @@ async def test_unread_responses_are_limited_and_block_no_other(fetcher: Fetcher)
             assert await fetcher.status(SMALL) == 200
             unread.enter_context(closing(await fetcher.request(HUGE)))
         async with await fetcher.request(SMALL) as response:
-            assert (response.status, response.headers["Retry-After"]) == (503, "2")
+            assert response.status == 503
+            assert response.headers["Retry-After"] == "2"
 
 
 async def test_client_that_never_reads_is_disconnected(fetcher: Fetcher, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -100,7 +101,8 @@ async def test_client_that_never_reads_is_disconnected(fetcher: Fetcher, monkeyp
 
 
 async def test_users_and_logins_take_turns() -> None:
-    queue, served = RecordingQueue(), list[str]()
+    queue = RecordingQueue()
+    served = list[str]()
 
     async def request(name: str) -> None:
         async with queue.turn(name[0], name, "orders"):

@@ -118,7 +118,9 @@ async def test_admin_responses_reflect_events() -> None:
 )
 async def test_not_found_is_plain_text(served: Served, path: str, status: int, body: str) -> None:
     result, text, headers = await ask(served, "GET", path, headers=served.headers)
-    assert (result, text, headers["Content-Type"]) == (status, body, PLAIN)
+    assert result == status
+    assert text == body
+    assert headers["Content-Type"] == PLAIN
 
 
 async def test_admin_requests_check_header_token_permission_node_and_method(served: Served) -> None:
@@ -130,7 +132,8 @@ async def test_admin_requests_check_header_token_permission_node_and_method(serv
     assert (await ask(served, "POST", path, headers=served.headers))[:2] == (405, "Method not allowed\n")
     await served.fault(fault="stop", node="node2")
     status, body, _ = await ask(served, "GET", f"{path}?node=node2", headers=served.headers)
-    assert (status, body) == (503, "Raft not enabled: node2 is stopped\n")
+    assert status == 503
+    assert body == "Raft not enabled: node2 is stopped\n"
     await served.log_in("viewer", "viewer123")
     assert (await ask(served, "GET", path, headers=served.headers))[:2] == (403, "Forbidden\n")
     assert (await ask(served, "POST", "/api/demo/faults", headers=served.headers))[:2] == (403, "Forbidden\n")
@@ -181,7 +184,8 @@ async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served)
 
     await served.fault(fault="speed", factor=1)
     await served.fault(fault="pause")
-    before, tick_s = await uptime_ms(), served.gateway.cluster.last_tick_s
+    before = await uptime_ms()
+    tick_s = served.gateway.cluster.last_tick_s
     await until(lambda: served.gateway.cluster.last_tick_s != tick_s)
     assert await uptime_ms() == before
     await served.fault(fault="step", seconds=7.5)
@@ -336,7 +340,8 @@ async def test_unfinished_request_is_disconnected() -> None:
 
 async def test_too_large_body_is_rejected(served: Served) -> None:
     status, body, _ = await ask(served, "POST", "/api/auth/login", data=b" " * 70_000)
-    assert (status, body) == (413, '{"error":"Request too large"}\n')
+    assert status == 413
+    assert body == '{"error":"Request too large"}\n'
 
 
 async def _leader(served: Served) -> str:

@@ -51,7 +51,8 @@ def test_conversion_stays_monotonic_after_old_points_are_dropped() -> None:
     clock.add_point(5000.0, 10_101 * S)
     converted = [clock.wall_ns(second / 2) for second in range(10_001)]
     assert converted == sorted(converted)
-    assert (converted[0], converted[-1]) == (100 * S, 10_101 * S)
+    assert converted[0] == 100 * S
+    assert converted[-1] == 10_101 * S
 
 
 @pytest.mark.slow

@@ -54,20 +54,25 @@ class _Reader:
         await asyncio.sleep(0)
         writing.cancel()
         await asyncio.wait([writing])
-        last, place = self.since, 0
+        last = self.since
+        place = 0
         for message in map(json.loads, self.got):
             data = message.get("data", {})
             if "lost" in data:
                 assert message["prev"] > last  # `prev` shows the gap too
             else:
-                assert (data.get("mark"), message["prev"]) == (self.due[place], last)
+                assert data.get("mark") == self.due[place]
+                assert message["prev"] == last
             assert message["seq"] > message["prev"]
-            last, place = message["seq"], place + data.get("lost", 1)
-        assert (place, self.client.unsent_bytes) == (len(self.due), 0)
+            last = message["seq"]
+            place = place + data.get("lost", 1)
+        assert place == len(self.due)
+        assert self.client.unsent_bytes == 0
 
 
 async def take_steps(steps: list[Any]) -> None:
-    envelopes, metrics = Envelopes("boot", lambda: 0), Metrics()
+    envelopes = Envelopes("boot", lambda: 0)
+    metrics = Metrics()
     channel = Channel(envelopes, Limits(unsent_bytes=BOUND), metrics)
     fast, *slow = everyone = [_Reader() for _ in range(4)]
     channel.clients.update(reader.client for reader in everyone)
@@ -99,7 +104,8 @@ async def take_steps(steps: list[Any]) -> None:
     for reader in everyone:
         await reader.read_all(channel)
     sent = [payload for reader in everyone for payload in reader.got]
-    assert (metrics.delivered, metrics.bytes_out) == (len(sent), sum(map(len, sent)))
+    assert metrics.delivered == len(sent)
+    assert metrics.bytes_out == sum(map(len, sent))
 
 
 @pytest.mark.slow
@@ -109,8 +115,11 @@ def test_clients_get_subscribed_messages_in_order_and_the_count_of_dropped_ones(
 
 
 def test_resuming_fails_if_messages_are_no_longer_in_the_buffer() -> None:
-    channel, client = Channel(Envelopes("boot", lambda: 0), Limits(ring_messages=2), Metrics()), _Reader().client
+    channel = Channel(Envelopes("boot", lambda: 0), Limits(ring_messages=2), Metrics())
+    client = _Reader().client
     for _ in range(4):
         channel.publish("error", {})
-    assert (channel.replay(client, 1), client.unsent_bytes) == (False, 0)
-    assert (channel.replay(client, 2), client.prev) == (True, 4)
+    assert channel.replay(client, 1) is False
+    assert client.unsent_bytes == 0
+    assert channel.replay(client, 2) is True
+    assert client.prev == 4

@@ -71,10 +71,12 @@ async def check_that_it_goes_on(trust: ssl.SSLContext | None = None, **options: 
             # `prev` shows the gap too.
             assert error["prev"] > whole[-1]["seq"]
             status = await slow.message()
-            assert (status["type"], status["prev"]) == ("status", error["seq"])
+            assert status["type"] == "status"
+            assert status["prev"] == error["seq"]
             publish_change(served)
             after = await slow.message()
-            assert (after["type"], after["prev"]) == ("peer_change", status["seq"])
+            assert after["type"] == "peer_change"
+            assert after["prev"] == status["seq"]
             assert served.gateway.metrics.lost == lost
             assert served.gateway.hub.client_count("node1") == 1
 
@@ -84,14 +86,16 @@ async def check_that_it_is_closed() -> None:
     async with serving(limits=HASTY) as served, await served.open() as good:
         await good.receive_json(timeout=60)
         with await RawSocket.open(served, receive_bytes=4096) as stuck:
-            hub, result = served.gateway.hub, 0
+            hub = served.gateway.hub
+            result = 0
             async with asyncio.timeout(60):
                 while hub.client_count("node1") > 1:
                     publish_change(served)
                     result += 1
                     assert (await good.receive_json(timeout=60))["type"] == "peer_change"
             messages, code, reason = await stuck.rest()
-            assert (code, reason) == (4408, "too slow")
+            assert code == 4408
+            assert reason == "too slow"
             *whole, error = messages
             assert error["data"]["lost"] == result - changes(whole) > 0
             assert served.gateway.metrics.closed == {4408: 1}
@@ -106,7 +110,8 @@ async def test_recovered_client_gets_the_number_of_dropped_messages() -> None:
 
 @pytest.mark.slow
 async def test_unsent_data_is_counted_with_tls() -> None:
-    tls, trust = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH), ssl.create_default_context()
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    trust = ssl.create_default_context()
     authority = trustme.CA()
     authority.issue_cert("localhost", "127.0.0.1").configure_cert(tls)
     authority.configure_trust(trust)
@@ -127,7 +132,9 @@ async def test_slow_client_is_closed_in_time_without_new_messages() -> None:
                 stalls += 1
                 await until(partial(has_reported, served, lost=stalls))
             messages, code, _ = await stuck.rest()
-            assert (code, messages[-1]["data"]["lost"], changes(messages)) == (4408, 1, published - stalls)
+            assert code == 4408
+            assert messages[-1]["data"]["lost"] == 1
+            assert changes(messages) == published - stalls
 
 
 async def test_dropped_messages_are_reported_before_any_close() -> None:
@@ -136,7 +143,8 @@ async def test_dropped_messages_are_reported_before_any_close() -> None:
             result = await stall(served)
             served.gateway.hub.publish(NodeRemoved("node1"))
             messages, code, _ = await slow.rest()
-            assert (code, changes(messages) + messages[-1]["data"]["lost"]) == (4404, result)
+            assert code == 4404
+            assert changes(messages) + messages[-1]["data"]["lost"] == result
 
 
 @pytest.mark.slow

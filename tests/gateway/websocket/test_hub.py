@@ -75,9 +75,13 @@ class _Bench:
     """A hub with its clients. `demands` has the seconds at which it asked for live data."""
 
     def __init__(self, limits: Limits, auth: AuthService, sid: str) -> None:
-        self.second, self.auth, self.sid = 0, auth, sid
+        self.second = 0
+        self.auth = auth
+        self.sid = sid
         self.demands: list[int] = []
-        self.news, self.ticker, self.metrics = _News(), _Ticker(), Metrics()
+        self.news = _News()
+        self.ticker = _Ticker()
+        self.metrics = Metrics()
         cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 0)
         cluster.extras = Extras((self.news, self.ticker), on_demand=lambda: self.demands.append(self.second))
         self.hub = Hub(cluster, auth, Envelopes("boot", lambda: 0), limits, self.metrics)
@@ -123,7 +127,9 @@ async def test_statuses_keep_their_rhythm_and_missed_ones_are_skipped() -> None:
         bench.hub.close()
         await bench.run_until(36)
     assert peer.got == [*(f"{second} status" for second in (0, 5, 10, 27, 30)), "31 close 1001", "32 abort"]
-    assert (bench.metrics.published, bench.metrics.delivered, bench.metrics.closed) == ({"status": 4}, 5, {1001: 1})
+    assert bench.metrics.published == {"status": 4}
+    assert bench.metrics.delivered == 5
+    assert bench.metrics.closed == {1001: 1}
 
 
 async def test_client_without_a_pong_is_closed_and_then_cut_off() -> None:
@@ -136,7 +142,8 @@ async def test_client_without_a_pong_is_closed_and_then_cut_off() -> None:
 
 async def test_slow_client_has_a_limited_time_to_catch_up() -> None:
     async with running(replace(QUIET, unsent_bytes=10, lag_s=5)) as bench:
-        early, late = bench.join("node1"), bench.join("node1")
+        early = bench.join("node1")
+        late = bench.join("node1")
         for peer in early, late:
             peer.reads.clear()
         await bench.run_until(1)
@@ -147,7 +154,8 @@ async def test_slow_client_has_a_limited_time_to_catch_up() -> None:
         early.reads.set()
         await bench.run_until(5)
         assert early.got == ["4 status", "4 peer_change", "5 error"]
-        assert (bench.metrics.lost, bench.hub.client_count("node1")) == (3, 2)
+        assert bench.metrics.lost == 3
+        assert bench.hub.client_count("node1") == 2
         await bench.run_until(6)
         late.reads.set()
         await bench.run_until(6)
@@ -160,7 +168,8 @@ async def test_logout_closes_sockets_at_once_and_one_that_was_being_opened_soon_
         bench.auth.log_out(bench.sid)
         after = bench.join("node1")
         await bench.run_until(1)
-    assert (before.got, after.got) == (["0 status", "0 close 4403"], ["0 status", "1 close 4403"])
+    assert before.got == ["0 status", "0 close 4403"]
+    assert after.got == ["0 status", "1 close 4403"]
 
 
 async def test_streams_decide_on_replay_periodic_messages_and_live_data() -> None:
@@ -175,8 +184,10 @@ async def test_streams_decide_on_replay_periodic_messages_and_live_data() -> Non
         await bench.run_until(4)
         bench.hub.leave(news.client)
         await bench.run_until(6)
-    assert (ticker.got, news.got) == (["0 hello", "1 tick", "2 tick", "3 tick"], ["2 missed", "2 hello"])
-    assert (bench.demands, bench.metrics.published) == ([3, 4], {"missed": 2, "tick": 3})
+    assert ticker.got == ["0 hello", "1 tick", "2 tick", "3 tick"]
+    assert news.got == ["2 missed", "2 hello"]
+    assert bench.demands == [3, 4]
+    assert bench.metrics.published == {"missed": 2, "tick": 3}
 
 
 async def test_interruption_ends_the_replay_of_nodes_that_nobody_watched() -> None:

@@ -211,7 +211,8 @@ async def test_pending_messages_are_sent_before_the_close_frame(served: Served) 
         hub.publish(NodeRemoved("node1"))
         assert (await ws.receive_json(timeout=60))["type"] == "peer_change"
         frame = await ws.receive(timeout=60)
-        assert (frame.type, frame.data) == (aiohttp.WSMsgType.CLOSE, 4404)
+        assert frame.type == aiohttp.WSMsgType.CLOSE
+        assert frame.data == 4404
 
 
 async def test_missing_pong_closes_the_socket() -> None:
@@ -223,7 +224,8 @@ async def test_missing_pong_closes_the_socket() -> None:
                 kinds.append(frame.type)
                 await ws.send_str('{"type":"ping"}')  # does not count
         assert kinds.count(aiohttp.WSMsgType.PING) == 1
-        assert (frame.data, frame.extra) == (4409, "no pong")
+        assert frame.data == 4409
+        assert frame.extra == "no pong"
 
 
 async def test_pongs_keep_the_socket_open() -> None:
@@ -251,7 +253,8 @@ async def test_socket_is_closed_when_the_last_token_of_its_session_expires(serve
         served.clock.now_ns += 700 * 10**9
         frame = await ws.receive(timeout=60)
         assert frame.type is aiohttp.WSMsgType.CLOSE
-        assert (frame.data, frame.extra) == (4401, "token expired")
+        assert frame.data == 4401
+        assert frame.extra == "token expired"
 
 
 async def test_failed_handshakes_have_the_errors_of_the_go_gateway(served: Served, captures: Path) -> None:

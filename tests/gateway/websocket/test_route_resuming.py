@@ -57,7 +57,8 @@ async def test_resuming_without_missed_messages_sends_the_status(served: Served)
     before = await last_seen(served)
     async with await came_back(served, where(before)) as ws:
         status = await ws.receive_json(timeout=60)
-    assert (status["type"], status["prev"]) == ("status", before["seq"])
+    assert status["type"] == "status"
+    assert status["prev"] == before["seq"]
 
 
 async def test_missed_messages_differ_only_in_prev(served: Served) -> None:
@@ -77,7 +78,8 @@ async def test_client_can_resume_after_a_response_of_its_own(served: Served) -> 
     publish_peers(served, "node4")
     async with await came_back(served, where(pong)) as ws:
         missed = await ws.receive_json(timeout=60)
-    assert (missed["data"]["peer_id"], missed["prev"]) == ("node4", pong["seq"])
+    assert missed["data"]["peer_id"] == "node4"
+    assert missed["prev"] == pong["seq"]
 
 
 async def test_resumed_client_must_subscribe_again(served: Served) -> None:
@@ -109,8 +111,10 @@ async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, sa
         async with await came_back(served, asked) as ws:
             error, status = [await ws.receive_json(timeout=60) for _ in range(2)]
         assert error["data"] == {"error": f"cannot resume after {asked.partition(':')[2]}: {says}"}
-        assert (error["type"], error["prev"]) == ("error", 0)
-        assert (status["type"], status["prev"]) == ("status", error["seq"])
+        assert error["type"] == "error"
+        assert error["prev"] == 0
+        assert status["type"] == "status"
+        assert status["prev"] == error["seq"]
         assert served.gateway.metrics.resumed == {outcome: 1}
 
 

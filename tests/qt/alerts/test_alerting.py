@@ -117,7 +117,8 @@ def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(driver: AlertsDri
     closed: list[OpenCluster] = []
     driver.alerting.closed.connect(closed.append)
     asyncio.run(driver.fleet.close(opened))
-    assert (closed, driver.alerting.all) == ([opened], ())
+    assert closed == [opened]
+    assert driver.alerting.all == ()
 
 
 def test_gateways_that_are_lost_together_are_shown_once(driver: AlertsDriver, live: FakeCluster) -> None:
@@ -235,7 +236,8 @@ async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown
     desktop.screen.problem = ""
     recover(live)
     await until(lambda: bool(desktop.screen.shown))
-    assert (desktop.notifying.problem, len(desktop.by_tray)) == ("", 1)
+    assert desktop.notifying.problem == ""
+    assert len(desktop.by_tray) == 1
 
 
 async def test_system_without_a_service_needs_the_tray(driver: AlertsDriver, live: FakeCluster) -> None:

@@ -65,7 +65,8 @@ async def test_notification_replaces_the_previous_one_and_a_click_reports_its_ke
         await daemon.emit_signal("ActivationToken", "us", 1, "gnome-token")
         await daemon.emit_signal("ActionInvoked", "us", 1, "default")
         await until(lambda: bool(opened))
-        assert (opened, os.environ["XDG_ACTIVATION_TOKEN"]) == (["leader"], "gnome-token")
+        assert opened == ["leader"]
+        assert os.environ["XDG_ACTIVATION_TOKEN"] == "gnome-token"
         await service.show_count(3)
         await service.withdraw("other")
         assert daemon.closed == [3]

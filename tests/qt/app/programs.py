@@ -16,7 +16,8 @@ from tests.support.waiting import until
 
 def program_in(folder: Path, secrets: Secrets | None = None) -> Program:
     """Return a program that keeps its saved clusters and its journals in this folder."""
-    saved, secrets = SavedClusters(folder), secrets or Secrets(lambda: None)
+    saved = SavedClusters(folder)
+    secrets = secrets or Secrets(lambda: None)
     return Program(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
 
 

@@ -54,7 +54,8 @@ async def driver(
 async def test_a_click_on_a_notification_brings_a_window_to_the_incident(
     driver: WindowDriver, live: FakeCluster
 ) -> None:
-    window, host = driver.host.window, driver.host
+    window = driver.host.window
+    host = driver.host
     opened = driver.open(live)
     other = driver.open(FakeCluster(name="Staging"))
     host.window.view.navigator.show(other)
@@ -72,17 +73,20 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(
 async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incidents(
     driver: WindowDriver, live: FakeCluster
 ) -> None:
-    window, panels = driver.host.window, driver.host.window.panels
+    window = driver.host.window
+    panels = driver.host.window.panels
     opened = driver.open(live)
     driver.host.window.view.navigator.show(driver.open(FakeCluster(name="Staging")))
     lose_leader(live)
     wait(5, live)
     recover(live)
     choose_action(window.commands["events.incidents"])  # those of the other cluster
-    assert (panels.header.alerts_elsewhere, panels.timeline.header.unseen_button.isHidden()) == (1, True)
+    assert panels.header.alerts_elsewhere == 1
+    assert panels.timeline.header.unseen_button.isHidden() is True
     assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
     driver.host.window.view.navigator.show(opened)
-    assert (panels.header.alerts_elsewhere, panels.timeline.header.unseen_button.text()) == (0, "1 new")
+    assert panels.header.alerts_elsewhere == 0
+    assert panels.timeline.header.unseen_button.text() == "1 new"
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
     assert panels.timeline.header.unseen_button.isVisibleTo(panels)
     choose_action(window.commands["events.incidents"])
@@ -112,7 +116,8 @@ async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
 
 async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> None:
     fake = await journal(tmp_path / "demo.journal")
-    window, host = driver.host.window, driver.host
+    window = driver.host.window
+    host = driver.host
     host.window.view.navigator.show(driver.open(fake))
     window.view.navigator.open_file(await replay_of_copy(fake.monitor))
     for before_s, leader in (25, "node1"), (10, "node2"):

@@ -67,7 +67,9 @@ async def test_key_leads_back_to_the_live_cluster(
     assert seen(window) != LIVE
     press(window, keys)
     assert seen(window) == LIVE
-    assert (window.panels.nodes.isVisible(), window.panels.side.isVisible(), len(host.opened)) == (True, False, 2)
+    assert window.panels.nodes.isVisible() is True
+    assert window.panels.side.isVisible() is False
+    assert len(host.opened) == 2
 
 
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
@@ -87,9 +89,12 @@ async def test_key_closes_an_incident_that_lasts_and_not_its_cluster(
     recorded.now_s += 2
     recorded.tick()
     window.view.navigator.open_incident(recorded.monitor.state.open_incidents[0])
-    assert (window.panels.why.isVisible(), window.commands["view.close"].text()) == (True, "C&lose the incident")
+    assert window.panels.why.isVisible() is True
+    assert window.commands["view.close"].text() == "C&lose the incident"
     press(window, keys)
-    assert (window.panels.why.isVisible(), window.panels.nodes.isVisible(), len(host.opened)) == (False, True, 2)
+    assert window.panels.why.isVisible() is False
+    assert window.panels.nodes.isVisible() is True
+    assert len(host.opened) == 2
 
 
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
@@ -98,13 +103,16 @@ async def test_key_closes_the_palette_and_not_what_is_behind_it(window: MainWind
     (palette,) = window.findChildren(Palette)
     assert palette.isVisible()
     press(window, keys)
-    assert (palette.isVisible(), seen(window)[1]) == (False, "Go live")
+    assert palette.isVisible() is False
+    assert seen(window)[1] == "Go live"
 
 
 async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWindow, host: WindowHost) -> None:
     click(window.panels.nodes.cards["node2"])
     press(window, "Esc, Esc, Esc")
-    assert (seen(window), window.panels.side.isVisible(), len(host.opened)) == (LIVE, False, 2)
+    assert seen(window) == LIVE
+    assert window.panels.side.isVisible() is False
+    assert len(host.opened) == 2
 
 
 async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
@@ -115,19 +123,23 @@ async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
     window.view.navigator.open_worst_incident()
     await until(window.panels.why.isVisible)
     press(window, "Esc, Esc, Esc")
-    assert (seen(window)[1], window.panels.why.isVisible()) == ("Close recording", False)
+    assert seen(window)[1] == "Close recording"
+    assert window.panels.why.isVisible() is False
     assert window.commands["view.close"].text() == "C&lose the recording"
     press(window, "Ctrl+W")
-    assert (seen(window), len(host.opened)) == (LIVE, 2)
+    assert seen(window) == LIVE
+    assert len(host.opened) == 2
 
 
 async def test_ctrl_w_closes_one_live_cluster_and_says_so(window: MainWindow, host: WindowHost) -> None:
     banner = window.panels.banner
     press(window, "Ctrl+W")
     await until(lambda: banner.text == "Demo was closed, and is no longer monitored.")
-    assert (seen(window), len(host.opened)) == (("Other · Helios", "Pause"), 1)
+    assert seen(window) == ("Other · Helios", "Pause")
+    assert len(host.opened) == 1
     press(window, "Ctrl+W")
     await until(lambda: banner.text == "Other was closed, and is no longer monitored.")
-    assert (window.start_page.isVisible(), banner.isVisible()) == (True, True)
+    assert window.start_page.isVisible() is True
+    assert banner.isVisible() is True
     press(window, "Ctrl+W, Esc")
     assert window.start_page.isVisible()

@@ -18,7 +18,8 @@ async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, p
     program.demo_options = DemoOptions(seed=seed, has_past=True)
     host.window.resize(1_280, 800)
     await host.start_demo()
-    model, rows = host.window.panels.timeline.model, host.window.panels.timeline.rows
+    model = host.window.panels.timeline.model
+    rows = host.window.panels.timeline.rows
     await until(lambda: model.lines)
     # Shortly after midnight, the days have headings.
     texts = [line.row.text for line in model.lines if not line.heading][
@@ -33,7 +34,9 @@ async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, p
 @pytest.mark.parametrize("seed", range(4))
 async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program: Program, seed: int) -> None:
     program.demo_options = DemoOptions(seed=seed, has_past=True)
-    window, charts, header = host.window, host.window.panels.charts, host.window.panels.header
+    window = host.window
+    charts = host.window.panels.charts
+    header = host.window.panels.header
     window.resize(1_280, 800)
     await host.start_demo()
     await until(lambda: window.view.periods and not drawn(charts).is_loading and samples(charts))

@@ -67,7 +67,8 @@ async def test_launch_offers_the_demo_and_a_connection(host: WindowHost) -> None
 
 
 async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: Program) -> None:
-    window, panels = host.window, host.window.panels
+    window = host.window
+    panels = host.window.panels
     program.demo_options = DemoOptions(seed=1, speed=5)
     click(window.start_page.demo)
     await until(lambda: panels.header.headline.text == "Healthy")
@@ -81,7 +82,8 @@ async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, p
 
 
 async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host: WindowHost) -> None:
-    window, panels = host.window, host.window.panels
+    window = host.window
+    panels = host.window.panels
     assert "The state of node2 and node3 is unknown." in panels.header.headline.sentence
     await push_examples(guide, window)
     await until(lambda: "became leader, term 6" in timeline(window))

@@ -38,7 +38,8 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: 
 
     @asynccontextmanager
     async def run() -> AsyncIterator[MainWindow]:
-        program, tasks = program_in(tmp_path), Tasks()
+        program = program_in(tmp_path)
+        tasks = Tasks()
         session = SessionRestore(program, last)
         host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
         host.window.show()
@@ -55,7 +56,8 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: 
 
 async def sign_in(window: MainWindow, name: str) -> None:
     await until(lambda: isinstance(QApplication.activeModalWidget(), ConnectDialog))
-    dialog, header = QApplication.activeModalWidget(), window.panels.header
+    dialog = QApplication.activeModalWidget()
+    header = window.panels.header
     assert isinstance(dialog, ConnectDialog)
     await until(header.sign_in.isVisible)
     assert header.cluster.text() == name
@@ -83,7 +85,8 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
             press(button.popover, "Esc")
         async with start() as window:
             await sign_in(window, name)
-            button, banner = window.panels.header.subscriptions, window.panels.banner
+            button = window.panels.header.subscriptions
+            banner = window.panels.banner
             assert button.topics == ALL_TOPICS - {Topic.LATENCY}
             click(button)
             click(button.popover.switches[Topic.UPTIME])

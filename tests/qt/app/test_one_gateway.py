@@ -57,7 +57,8 @@ async def test_not_connected_counts_from_the_end_of_the_connection(
 ) -> None:
     await server.stop()
     await until(lambda: monitor.state.gaps != () and says(host, "Not connected")())
-    state, ended_ns = monitor.state, monitor.state.gaps[0].since_ns
+    state = monitor.state
+    ended_ns = monitor.state.gaps[0].since_ns
     problem = ProblemTracker().update(state.observers.values(), ended_ns)
     assert plain(headline_of(state, state.health, problem, ended_ns + 3 * NS).duration) == "for 3 s"
     assert says(host, "It is unknown whether writes work.")()
@@ -91,7 +92,8 @@ async def test_card_follows_state_changes_without_statuses(
 
 @pytest.mark.slow
 async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: GuideServer, monitor: Monitor) -> None:
-    window, banner = host.window, host.window.panels.banner
+    window = host.window
+    banner = host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
     await until(lambda: "Failed to retrieve" in timeline(window) and banner.add.isVisible())
     journal = monitor.recording_path
@@ -186,7 +188,8 @@ async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
 ) -> None:
     monitor = await connect(host, server, saved_id=saved_id)
     await until(says(host, "node1 is leader in term 5"))
-    window, banner = host.window, host.window.panels.banner
+    window = host.window
+    banner = host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
     await until(lambda: "Failed to retrieve" in timeline(window))
     journal = monitor.recording_path
@@ -213,7 +216,8 @@ async def test_reconnect_now_opens_the_socket_without_waiting_for_the_backoff(
 ) -> None:
     for limit in ("FIRST_BACKOFF_S", "MAX_BACKOFF_S"):
         monkeypatch.setattr(retry, limit, 86_400.0)
-    panels, server.is_running = host.window.panels, False
+    panels = host.window.panels
+    server.is_running = False
     monitor = await connect(host, server)
     await until(says(host, "Not connected"))
     if is_paused:

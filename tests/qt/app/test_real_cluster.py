@@ -38,7 +38,8 @@ async def example(tmp_path: Path) -> AsyncIterator[Example]:
 async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_majority_die(
     host: WindowHost, example: Example, tmp_path: Path
 ) -> None:
-    window, addresses = host.window, example.addresses
+    window = host.window
+    addresses = example.addresses
     await host.connect(ClusterConfig("real", parse_addresses(addresses), Credentials("admin", "admin123")))
 
     async def until_shown(*texts: str) -> None:

@@ -80,7 +80,8 @@ async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) ->
     assert window.commands["theme.light"].isChecked()
     assert window.commands["times.local"].isChecked()
     assert window.panels.grab().toImage().pixelColor(0, 0) == LIGHT.background
-    assert (host.settings.current.window.theme, host.settings.current.window.times) == ("light", "local")
+    assert host.settings.current.window.theme == "light"
+    assert host.settings.current.window.times == "local"
 
 
 async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, settings: QSettings) -> None:
@@ -103,7 +104,8 @@ async def test_example_of_the_start_page_says_what_happened_and_is_no_recent_rec
 async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     host: WindowHost, program: Program, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    may_run, run = asyncio.Event(), program.fleet._run
+    may_run = asyncio.Event()
+    run = program.fleet._run
 
     async def run_later(*arguments: Any) -> None:
         await may_run.wait()
@@ -111,7 +113,8 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
 
     monkeypatch.setattr(program.fleet, "_run", run_later)
     program.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
-    window, starting = host.window, asyncio.ensure_future(host.start_demo())
+    window = host.window
+    starting = asyncio.ensure_future(host.start_demo())
     window.show()
     await until(lambda: window.start_page.headline[0] == "Starting the demo…")
     assert not window.start_page.demo.isVisible()
@@ -124,7 +127,8 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
 
 
 async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp_path: Path) -> None:
-    window, incident = host.window, write_example(tmp_path / "slow.helios")
+    window = host.window
+    incident = write_example(tmp_path / "slow.helios")
     window.show()
     await host.open_recording(tmp_path / "slow.helios")
     window.view.navigator.open_worst_incident()
@@ -133,7 +137,8 @@ async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp
     await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)
     press(window, "Esc")
     QApplication.sendPostedEvents()
-    replay, scale = window.view.source, window.panels.charts.scale
+    replay = window.view.source
+    scale = window.panels.charts.scale
     assert isinstance(replay, Replay)
     assert window.panels.header.range.text() == "Everything"
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
@@ -144,7 +149,8 @@ async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, mo
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda _dialog, done: shares.append(done))
     write_example(path := tmp_path / "slow.helios")
     await host.open_recording(path, reanalyzes=True)
-    assert (shares[0], shares[-1]) == (0, 1)
+    assert shares[0] == 0
+    assert shares[-1] == 1
     assert isinstance(host.window.view.source, Replay)
 
 
@@ -155,7 +161,8 @@ async def test_cancelled_opening_is_no_error(
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.reject())
     write_example(path := tmp_path / "slow.helios")
     await host.open_recording(path, reanalyzes=reanalyzes)
-    assert (host.window.view.source, host.window.panels.banner.text) == (None, "")
+    assert host.window.view.source is None
+    assert host.window.panels.banner.text == ""
 
 
 async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost, settings: QSettings) -> None:

@@ -52,8 +52,12 @@ def entries(plan: Plan) -> list[Entry]:
 
 class _Server:
     def __init__(self, plan: Plan, node: str) -> None:
-        self._plan, self._node, self._number = plan, node, NODES.index(node)
-        self._requests, self._calls, self._total_ms = 0.0, 7, 7.1234567
+        self._plan = plan
+        self._node = node
+        self._number = NODES.index(node)
+        self._requests = 0.0
+        self._calls = 7
+        self._total_ms = 7.1234567
         self._sent: dict[str, Any] = {}
 
     def run(self) -> Iterator[Entry]:
@@ -62,11 +66,13 @@ class _Server:
                 yield Entry(second + self._number / 8 + step / 64, self._node, entry_type, data)
 
     def _at(self, second: int) -> Iterator[tuple[str, Any]]:
-        plan, down_s = self._plan, second - self._plan.crash_s if self._node == "node1" else -1
+        plan = self._plan
+        down_s = second - self._plan.crash_s if self._node == "node1" else -1
         if second in (plan.off_s, plan.off_s + _AWAY_S):
             yield "metrics off" if second == plan.off_s else "metrics on", None
         if down_s == 0:
-            self._requests, self._sent = 0, {}
+            self._requests = 0
+            self._sent = {}
             yield "closed", None
         if 0 <= down_s < _AWAY_S:
             return

@@ -90,7 +90,8 @@ async def settled(window: MainWindow) -> None:
 
 def check_cards(window: MainWindow, log: Log, at_s: float) -> None:
     for node, widget in window.panels.nodes.cards.items():
-        status, values = reference.status_at(log, node, at_s), {value.label: value.text for value in widget.card.values}
+        status = reference.status_at(log, node, at_s)
+        values = {value.label: value.text for value in widget.card.values}
         shown = [number(values[label]) for label in ("Term", "Commit", "Applied")]
         assert shown == [status["term"], status["commit_index"], status["last_applied"]], (node, at_s)
 
@@ -160,7 +161,8 @@ def check_report(journal: Path, log: Log) -> None:
 
 async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequence[int]) -> None:
     """Compare all numbers at these times: live, when the time is selected later, and in the reopened file."""
-    log, fake = entries(plan), await begin(folder / "signals.journal")
+    log = entries(plan)
+    fake = await begin(folder / "signals.journal")
     settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
 
     async def check(at_s: float, end_s: float) -> None:

@@ -42,7 +42,9 @@ class CommandsDriver:
         ground = QWidget()
         self.window.setCentralWidget(ground)
         column = QVBoxLayout(ground)
-        self.field, self.button, self.table = QLineEdit(), QPushButton("Hold"), QTableWidget(3, 1)
+        self.field = QLineEdit()
+        self.button = QPushButton("Hold")
+        self.table = QTableWidget(3, 1)
         for control in (self.field, self.button, self.table):
             column.addWidget(control)
         self.actions = (
@@ -95,15 +97,15 @@ def press(driver: CommandsDriver, control: QWidget, key: Qt.Key) -> list[str]:
 
 def test_unavailable_action_is_disabled_with_a_reason(driver: CommandsDriver) -> None:
     again = driver.commands["one.again"]
-    assert (again.isEnabled(), again.toolTip()) == (False, "No cluster is open.")
+    assert again.isEnabled() is False
+    assert again.toolTip() == "No cluster is open."
     driver.commands.set_context(REPLAY)
-    assert (again.isEnabled(), again.toolTip()) == (
-        False,
-        "Not available in a recording: it is not connected to a cluster.",
-    )
+    assert again.isEnabled() is False
+    assert again.toolTip() == "Not available in a recording: it is not connected to a cluster."
     assert driver.commands["one.next"].isEnabled()
     driver.commands.set_context(LIVE)
-    assert (again.isEnabled(), again.toolTip()) == (True, "Reconnect")
+    assert again.isEnabled() is True
+    assert again.toolTip() == "Reconnect"
     assert driver.commands["one.keep"].toolTip() == "Nothing is recorded for this cluster."
 
 

@@ -10,7 +10,8 @@ from helios_desktop.qt.connect.certificate_files import FileNote, describe_certi
 
 
 def test_each_mistake_with_a_file_is_named(tmp_path: Path) -> None:
-    ca, (cert, key, other, both) = trustme.CA(), (str(tmp_path / name) for name in ("cert", "key", "other", "both"))
+    ca = trustme.CA()
+    (cert, key, other, both) = (str(tmp_path / name) for name in ("cert", "key", "other", "both"))
     leaf = ca.issue_cert("one", common_name="ada", not_after=datetime(2020, 1, 1, tzinfo=UTC))
     leaf.cert_chain_pems[0].write_to_path(cert)
     leaf.private_key_pem.write_to_path(key)

@@ -87,24 +87,30 @@ async def driver(qapp: QApplication, host: FakeHost) -> AsyncIterator[DialogDriv
 
 
 async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(driver: DialogDriver) -> None:
-    assert (driver.test.verdict.title.text(), len(driver.test.summary.steps)) == ("Not tested yet", 0)
+    assert driver.test.verdict.title.text() == "Not tested yet"
+    assert len(driver.test.summary.steps) == 0
     driver.fill()
     user.scroll_and_click(driver.test.button)
-    assert (driver.test.verdict.title.text(), driver.test.button.text()) == ("Testing…", "Cancel test")
+    assert driver.test.verdict.title.text() == "Testing…"
+    assert driver.test.button.text() == "Cancel test"
     driver.answer(0)
     await driver.end()
     driver.form.name.setText("prod")
-    assert (driver.test.verdict.title.text(), driver.test.button.text()) == ("Ready to connect", "Test again")
+    assert driver.test.verdict.title.text() == "Ready to connect"
+    assert driver.test.button.text() == "Test again"
     assert driver.host.saved_clusters.list() == ()
     driver.dialog.accept()
-    assert (driver.dialog.isVisible(), driver.started, len(driver.host.saved_clusters.list())) == (False, 1, 1)
+    assert driver.dialog.isVisible() is False
+    assert driver.started == 1
+    assert len(driver.host.saved_clusters.list()) == 1
 
 
 async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(driver: DialogDriver) -> None:
     driver.fill("localhost:1 localhost:2")
     driver.dialog.accept()
     driver.answer(0)
-    assert (driver.dialog.isVisible(), driver.dialog.accept_button.text()) == (True, "Connect now")
+    assert driver.dialog.isVisible() is True
+    assert driver.dialog.accept_button.text() == "Connect now"
     driver.answer(1, CheckStep.ADDRESS, Failure(Cause.REFUSED))
     assert driver.dialog.answer is not None
 
@@ -121,7 +127,9 @@ async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(driv
     assert "Login: failed. Login failed" in QGuiApplication.clipboard().text()
     driver.dialog.accept()
     assert "just refused" in driver.form.rows["password"].note.text()
-    assert (driver.dialog.isVisible(), driver.test.is_running, driver.host.saved_clusters.list()) == (True, False, ())
+    assert driver.dialog.isVisible() is True
+    assert driver.test.is_running is False
+    assert driver.host.saved_clusters.list() == ()
     driver.form.password.setText("right")
     driver.dialog.accept()
     driver.answer(0)
@@ -133,7 +141,8 @@ async def test_a_cluster_in_an_outage_can_be_opened(driver: DialogDriver) -> Non
     driver.dialog.accept()
     driver.answer(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
     await driver.end()
-    assert (driver.dialog.isVisible(), driver.dialog.accept_button.text()) == (True, "Connect anyway")
+    assert driver.dialog.isVisible() is True
+    assert driver.dialog.accept_button.text() == "Connect anyway"
     driver.dialog.accept()
     assert driver.dialog.answer is not None
 
@@ -147,9 +156,11 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(driver: Dia
         Failure(Cause.TLS, "the server requires a client certificate", diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED),
     )
     await driver.end()
-    assert (driver.dialog.accept_button.text(), driver.dialog.focusWidget()) == ("Connect", driver.form.cert_file)
+    assert driver.dialog.accept_button.text() == "Connect"
+    assert driver.dialog.focusWidget() == driver.form.cert_file
     user.scroll_and_click(driver.test.use_ssh)
-    assert (driver.form.choice, driver.form.address.text()) == (SSH, "10.0.0.1")
+    assert driver.form.choice == SSH
+    assert driver.form.address.text() == "10.0.0.1"
 
 
 @pytest.mark.slow
@@ -174,7 +185,8 @@ async def test_a_change_or_cancel_ends_the_test_and_a_late_result_does_not_conne
     await until(lambda: driver.started == 1)
     act(driver)
     add_results(check, check.config.address)
-    assert (driver.dialog.answer, driver.test.summary.steps) == (None, ())
+    assert driver.dialog.answer is None
+    assert driver.test.summary.steps == ()
     driver.dialog.deleteLater()
     await until(lambda: driver.ended == 1 and not isValid(driver.dialog))
 

@@ -33,7 +33,9 @@ def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
     summary = summary_of("ssh://a,b,c", CheckStep.SSH_LOGIN, Failure(Cause.SSH_UNREACHABLE, "No route to host"))
     first, *others = summary.steps
     assert summary.title == "Ready to connect"
-    assert (first.mark, first.name, first.end) == (Outcome.NOTE, "Signed in over SSH", "2 of 3 hosts")
+    assert first.mark == Outcome.NOTE
+    assert first.name == "Signed in over SSH"
+    assert first.end == "2 of 3 hosts"
     assert first.note.startswith("a: SSH connection failed")
     assert [row.name for row in others] == ["etcd found", "Status received", "Metrics received"]
 
@@ -51,14 +53,16 @@ def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
 )
 def test_a_mistake_at_one_host_names_it(failure: Failure, title: str, text: str) -> None:
     summary = summary_of("a:2379,b:2379", CheckStep.ADDRESS, failure)
-    assert (summary.outcome, summary.title) == (Outcome.FAILED, title)
+    assert summary.outcome == Outcome.FAILED
+    assert summary.title == title
     assert summary.detail.startswith(text)
     assert "--" not in summary.advice
 
 
 def test_etcd_with_users_asks_for_a_login_instead_of_blaming_the_password() -> None:
     summary = summary_of("a:2379", CheckStep.MEMBER_STATUS, Failure(Cause.BAD_CREDENTIALS, "user name is empty"))
-    assert (summary.title, summary.field) == ("Login required", "username")
+    assert summary.title == "Login required"
+    assert summary.field == "username"
 
 
 def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
@@ -66,7 +70,8 @@ def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
     leaf.cert_chain_pems[0].write_to_path(path := str(tmp_path / "client.crt"))
     failure = Failure(Cause.TLS, diagnosis=Diagnosis.CLIENT_CERTIFICATE_EXPIRED)
     summary = summary_of("https://a:2379", CheckStep.CLIENT_CERTIFICATE, failure, path)
-    assert (summary.title, summary.advice[:8]) == ("Client certificate expired", "Renew it")
+    assert summary.title == "Client certificate expired"
+    assert summary.advice[:8] == "Renew it"
     assert [row.name for row in summary.steps] == [
         "Port 2379 is open",
         "Server certificate is trusted",

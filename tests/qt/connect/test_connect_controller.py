@@ -24,7 +24,8 @@ async def test_keyring_may_respond_after_the_dialog_is_closed(
 
     monkeypatch.setattr(host.secrets, "prepare", wait_for_the_user)
     failures: list[BaseException] = []
-    window, tasks = QWidget(), Tasks(failures.append)
+    window = QWidget()
+    tasks = Tasks(failures.append)
     connecting = ConnectController(
         host,
         Navigator(),

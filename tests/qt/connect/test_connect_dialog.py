@@ -77,8 +77,10 @@ async def test_required_fields_give_a_configuration(asked: Asked) -> None:
     answer = asked.dialog.answer
     assert answer is not None
     assert asked.dialog.result() == QDialog.DialogCode.Accepted
-    assert (answer.config.name, str(answer.config.address)) == ("localhost:8080", "http://localhost:8080")
-    assert (answer.config.credentials.username, answer.config.credentials.password) == ("ops", "s3cret")
+    assert answer.config.name == "localhost:8080"
+    assert str(answer.config.address) == "http://localhost:8080"
+    assert answer.config.credentials.username == "ops"
+    assert answer.config.credentials.password == "s3cret"
     assert answer.saved_id == ""
     assert asked.host.saved_clusters.list() == ()
 
@@ -109,7 +111,8 @@ async def test_a_token_signs_in_without_a_user_name(asked: Asked) -> None:
     await asked.connect()
     answer = asked.dialog.answer
     assert answer is not None
-    assert (answer.config.credentials.token, answer.config.credentials.has_login) == ("abc.def.ghi", False)
+    assert answer.config.credentials.token == "abc.def.ghi"
+    assert answer.config.credentials.has_login is False
     assert "abc.def" not in repr(answer)
 
 
@@ -194,10 +197,13 @@ async def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None
     answer = asked.dialog.answer
     assert saved is not None
     assert answer is not None
-    assert (saved.username, saved.environment) == ("ops", "PROD")
+    assert saved.username == "ops"
+    assert saved.environment == "PROD"
     assert "s3cret" not in asked.host.saved_clusters.path.read_text("utf-8")
-    assert (answer.config.name, answer.config.environment) == ("prod-eu", "PROD")
-    assert (answer.saved_id, answer.config.credentials.password) == (saved.id, "s3cret")
+    assert answer.config.name == "prod-eu"
+    assert answer.config.environment == "PROD"
+    assert answer.saved_id == saved.id
+    assert answer.config.credentials.password == "s3cret"
     assert "s3cret" not in repr(answer)
 
 
@@ -240,8 +246,11 @@ async def test_editing_a_profile_keeps_what_the_dialog_does_not_show(qtbot: QtBo
     await asked.connect()
     saved = host.saved_clusters.get("prod")
     assert saved is not None
-    assert (saved.id, saved.username, saved.addresses) == ("p1", "other", known.addresses)
-    assert (saved.colour, saved.opaque_token_life_s) == ("#cc79a7", 60)
+    assert saved.id == "p1"
+    assert saved.username == "other"
+    assert saved.addresses == known.addresses
+    assert saved.colour == "#cc79a7"
+    assert saved.opaque_token_life_s == 60
 
 
 # Several gateways
@@ -250,7 +259,8 @@ async def test_editing_a_profile_keeps_what_the_dialog_does_not_show(qtbot: QtBo
 async def test_each_gateway_is_used_and_saved_as_typed(asked: Asked) -> None:
     asked.fill("https://a.example.com\nb.example.com:8443, localhost:8080", name="prod")
     await asked.connect()
-    answer, saved = asked.dialog.answer, asked.host.saved_clusters.get("prod")
+    answer = asked.dialog.answer
+    saved = asked.host.saved_clusters.get("prod")
     assert answer is not None
     assert saved is not None
     names = [address.name for address in answer.config.addresses]
@@ -287,7 +297,8 @@ async def test_enter_begins_a_line_and_connects_on_an_empty_one(asked: Asked, ne
     user.fill(field, "localhost:1")
     user.press(field, new_line)
     QTest.keyClicks(field, "localhost:2")
-    assert (asked.dialog.isVisible(), field.text()) == (True, "localhost:1\nlocalhost:2")
+    assert asked.dialog.isVisible() is True
+    assert field.text() == "localhost:1\nlocalhost:2"
     user.press(field, connect)
     await asyncio.sleep(0)
     assert asked.dialog.result() == QDialog.DialogCode.Accepted
@@ -339,7 +350,8 @@ async def test_a_tls_server_name_is_saved_and_used(asked: Asked) -> None:
     assert await asked.is_open_with("server_name", "Invalid TLS server name")
     asked.dialog.form.server_name.setText("gw.raft.internal:8443")
     await asked.connect()
-    answer, saved = asked.dialog.answer, asked.host.saved_clusters.get("prod")
+    answer = asked.dialog.answer
+    saved = asked.host.saved_clusters.get("prod")
     assert answer is not None
     assert saved is not None
     assert answer.config.tls.server_name == "gw.raft.internal"
@@ -357,7 +369,8 @@ async def test_saved_token_lifetime_is_kept_and_used(qtbot: QtBot, host: FakeHos
     host.saved_clusters.save(known)
     asked = Asked(qtbot, host, known)
     await asked.connect()
-    saved, answer = host.saved_clusters.get("prod"), asked.dialog.answer
+    saved = host.saved_clusters.get("prod")
+    answer = asked.dialog.answer
     assert saved is not None
     assert answer is not None
     assert saved.opaque_token_life_s == answer.config.opaque_token_life_s == 90.5
@@ -385,7 +398,8 @@ async def test_a_sentence_is_never_cut_off(asked: Asked) -> None:
 
 
 def test_each_choice_has_only_its_own_fields(asked: Asked) -> None:
-    form, files = asked.dialog.form, ["ca_file", "cert_file", "key_file"]
+    form = asked.dialog.form
+    files = ["ca_file", "cert_file", "key_file"]
     assert asked.rows == ["address", "username", "password", "name"]
     user.scroll_and_click(form.choices.buttons[ETCD])
     assert asked.rows == ["address", *files, "name"]
@@ -396,7 +410,8 @@ def test_each_choice_has_only_its_own_fields(asked: Asked) -> None:
 
 
 def test_tab_follows_the_rows_of_the_choice_and_ends_at_the_buttons(asked: Asked) -> None:
-    dialog, form = asked.dialog, asked.dialog.form
+    dialog = asked.dialog
+    form = asked.dialog.form
     user.scroll_and_click(form.choices.buttons[SSH])
     form.choices.buttons[SSH].setFocus()
     for expected in (form.address, form.jump_host, form.certificates, form.name, form.more, dialog.test.button):
@@ -437,9 +452,13 @@ async def test_fields_of_another_choice_do_not_count(asked: Asked) -> None:
     form.name.setText("k8s")
     await asked.connect()
     assert asked.dialog.answer is not None
-    config, (saved,) = asked.dialog.answer.config, asked.host.saved_clusters.list()
-    assert (config.credentials.token, config.skips_verify, config.metrics_port) == ("", True, 9090)
-    assert (saved.addresses, saved.ca_file) == (("ssh://ubuntu@cp1", "ssh://cp2"), "")
+    config = asked.dialog.answer.config
+    (saved,) = asked.host.saved_clusters.list()
+    assert config.credentials.token == ""
+    assert config.skips_verify is True
+    assert config.metrics_port == 9090
+    assert saved.addresses == ("ssh://ubuntu@cp1", "ssh://cp2")
+    assert saved.ca_file == ""
     assert make_config(saved, config.credentials).jump_hosts == config.jump_hosts != ()
 
 
@@ -447,8 +466,10 @@ def test_a_saved_cluster_opens_with_its_choice(qtbot: QtBot, host: FakeHost) -> 
     known = SavedCluster(id="p1", name="k8s", addresses=("ssh://ada@cp1", "cp2"), jump_host="bastion", ca_file="/ca")
     asked = Asked(qtbot, host, known)
     form = asked.dialog.form
-    assert (form.choice, form.address.text()) == (SSH, "ada@cp1\nada@cp2")
-    assert (form.read(known).jump_host, form.read(known).ca_file) == ("bastion", str(Path("/ca").absolute()))
+    assert form.choice == SSH
+    assert form.address.text() == "ada@cp1\nada@cp2"
+    assert form.read(known).jump_host == "bastion"
+    assert form.read(known).ca_file == str(Path("/ca").absolute())
 
 
 @pytest.mark.parametrize("address", ["http://10.0.0.1:2379", "http://gateway.example.com:8080"])

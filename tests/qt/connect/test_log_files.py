@@ -39,7 +39,8 @@ async def test_files_are_opened_and_stay_listed_after_a_failure(
     dialog.logs.add([*paths, paths[0]])
     user.click(dialog.accept_button)
     dialog = await opened(window, ConnectDialog)
-    assert (host.recordings, dialog.logs.note.text()) == (paths, host.error)
+    assert host.recordings == paths
+    assert dialog.logs.note.text() == host.error
     host.error = None
     user.click_row(dialog.logs.list, dialog.logs.list.model().index(1, 0))
     user.click(dialog.logs.remove)
@@ -54,5 +55,6 @@ async def test_logs_are_opened_without_a_connection_test(window: MainWindow) -> 
     dialog = await opened(window, ConnectDialog)
     for choice, button, has_test in ((LOGS, "Open", False), (ETCD, "Connect", True)):
         user.click(dialog.form.choices.buttons[choice])
-        assert (dialog.accept_button.text(), dialog.test.button.isVisible()) == (button, has_test)
+        assert dialog.accept_button.text() == button
+        assert dialog.test.button.isVisible() == has_test
     dialog.reject()

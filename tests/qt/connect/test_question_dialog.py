@@ -53,7 +53,8 @@ def asking(qapp: QApplication) -> Iterator[Asking]:
 
 
 async def test_enter_cancels_a_new_host_key_and_only_its_button_accepts_it(asking: Asking) -> None:
-    first, second = asking.ask(HOST_KEY), asking.ask(HOST_KEY)
+    first = asking.ask(HOST_KEY)
+    second = asking.ask(HOST_KEY)
     dialog = await asking.dialog()
     assert dialog.origin.text() == "To connect to cp2 of the cluster shop"
     assert dialog.text.textFormat() is Qt.TextFormat.PlainText
@@ -76,7 +77,8 @@ async def test_a_secret_is_hidden_and_never_empty(asking: Asking) -> None:
 
 
 async def test_a_withdrawn_question_makes_room_for_the_next(asking: Asking) -> None:
-    withdrawn, waiting = asking.ask(PASSWORD), asking.ask(HOST_KEY)
+    withdrawn = asking.ask(PASSWORD)
+    waiting = asking.ask(HOST_KEY)
     await asking.dialog()
     withdrawn.cancel()
     await asyncio.wait({withdrawn})
@@ -106,6 +108,7 @@ async def test_a_closed_window_asks_nothing(asking: Asking) -> None:
 
 
 def test_a_cluster_that_is_named_after_its_test_shares_its_answers(qapp: QApplication) -> None:
-    questions, addresses = Questions(QWidget()), parse_addresses("ssh://cp1")
+    questions = Questions(QWidget())
+    addresses = parse_addresses("ssh://cp1")
     tested, named = (questions.ask_for(ClusterConfig(name, addresses, Credentials())) for name in ("cp1", "shop"))
     assert tested is named

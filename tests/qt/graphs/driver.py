@@ -84,7 +84,9 @@ def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
 
 
 def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 80) -> None:
-    window, first, last = panel.window().windowHandle(), place(panel, first_s, y), place(panel, last_s, y)
+    window = panel.window().windowHandle()
+    first = place(panel, first_s, y)
+    last = place(panel, last_s, y)
     QTest.mousePress(window, Qt.MouseButton.LeftButton, pos=first)
     for at in ((first + last) / 2, last):
         user.point(panel, at)

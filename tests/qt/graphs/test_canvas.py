@@ -39,11 +39,13 @@ def test_longer_range_is_drawn_more_rarely(
     show(panel.view, live.monitor)
     panel.range.follow(length_s)
     settle(panel)
-    frames, heights = QSignalSpy(panel.updated), QSignalSpy(panel.heights_changed)
+    frames = QSignalSpy(panel.updated)
+    heights = QSignalSpy(panel.heights_changed)
     for later_s, count in (period_s - 0.1, 0), (0.2, 1), (0.2, 1):
         live.now_s += later_s
         panel.refresh()
-        assert (frames.count(), heights.count()) == (count, 0)
+        assert frames.count() == count
+        assert heights.count() == 0
     panel.redraw()
     assert panel.is_loading
 
@@ -55,7 +57,8 @@ def test_hidden_graphs_forget_the_pointer_and_catch_up_when_shown(panel: GraphsP
     panel.hide()
     run(live, 10)
     panel.refresh()
-    assert (seconds(panel), panel.pointed_ns) == ([-60, 0], None)
+    assert seconds(panel) == [-60, 0]
+    assert panel.pointed_ns is None
     panel.show()
     assert seconds(panel) == [-50, 10]
     panel.point(at(-5))
@@ -99,7 +102,8 @@ async def test_range_of_a_file_follows_the_selected_time(panel: GraphsPanel, rec
     navigator = panel.view.navigator
     show(panel.view, await open_replay(await written(recorded), recorded.monitor.config))
     navigator.select_time(at(-5))
-    assert (seconds(panel)[0], panel.range.is_whole) == (0, True)
+    assert seconds(panel)[0] == 0
+    assert panel.range.is_whole is True
     panel.range.select(START_S, START_S + 20)
     for second, expected in (15, [0, 20]), (100, [90, 110]), (20, [10, 30]):
         navigator.select_time(at(second))
@@ -166,7 +170,8 @@ def test_faults_have_a_bar_and_those_that_lose_no_member_tint_the_plots(panel: G
     settle(panel)
     past = [fault_row("stopped", since_s, since_s + 2) for since_s in (0, 10)]
     panel.show_rows((), [*past, fault_row("slow_disk", 20, 25), fault_row("slow_disk", 30, None)])
-    picture, plot = drawn(panel).grab().toImage(), panel.drawn[0]
+    picture = drawn(panel).grab().toImage()
+    plot = panel.drawn[0]
 
     def near(*times_s: int) -> object:
         return pytest.approx([place(panel, START_S + at_s).x() for at_s in times_s], abs=1)
@@ -193,7 +198,8 @@ def test_each_lane_has_its_name_and_the_leader_its_star_only_in_the_present(
     panel.toggle_node_lanes()
     settle(panel)
     assert heights.count() == 1
-    lane_px, present = panel.lanes_px // 5, gutter()
+    lane_px = panel.lanes_px // 5
+    present = gutter()
     for top in range(0, panel.lanes_px, lane_px):
         inked = [y for y in range(lane_px) if marked(present[top + y])]
         assert 0 < inked[0] < lane_px / 2 < inked[-1] < lane_px - 1

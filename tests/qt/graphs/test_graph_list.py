@@ -108,7 +108,8 @@ async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window
     usual = in_view(window)
     for title in ("requests", "sessions", "Lag"):
         click(window, title)
-        assert (in_view(window)[0], in_view(window)[-1]) == (usual[0], title)
+        assert in_view(window)[0] == usual[0]
+        assert in_view(window)[-1] == title
         assert text(window, title).endswith("remove graph")
     assert window.panels.timeline.rows.height() >= 3 * 26
     for title in ("Lag", "sessions", "requests"):
@@ -130,10 +131,13 @@ async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: Main
 
 @pytest.mark.slow
 async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> None:
-    panels, button = window.panels, window.panels.timeline.header.more_graphs
-    assert (panels.graph_list.isVisible(), button.isVisible()) == (True, False)
+    panels = window.panels
+    button = window.panels.timeline.header.more_graphs
+    assert panels.graph_list.isVisible() is True
+    assert button.isVisible() is False
     window.view.navigator.open_page("inspector")
-    assert (panels.graph_list.isVisible(), button.isVisible()) == (False, True)
+    assert panels.graph_list.isVisible() is False
+    assert button.isVisible() is True
     user.click(button)
     (menu,) = button.findChildren(QMenu)
     user.choose(menu, "sessions\t2")
@@ -157,7 +161,9 @@ async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(w
 
 @pytest.mark.slow
 async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWindow, live: FakeCluster) -> None:
-    timeline, charts, early_s = window.panels.timeline, window.panels.charts, live.now_s + 5
+    timeline = window.panels.timeline
+    charts = window.panels.charts
+    early_s = live.now_s + 5
     for number in range(30):
         report(live, 1)
         live.frame("node1", "error", {"message": f"failure {'x' * number}"})
@@ -172,7 +178,8 @@ async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWin
 
 @pytest.mark.slow
 async def test_rows_stay_in_order_while_headings_change_at_any_height(window: MainWindow, live: FakeCluster) -> None:
-    listed, charts = window.panels.graph_list, window.panels.charts
+    listed = window.panels.graph_list
+    charts = window.panels.charts
     listed.setCurrentIndex(row(window, "sessions"))
 
     def titles() -> list[str]:
@@ -191,7 +198,8 @@ async def test_rows_stay_in_order_while_headings_change_at_any_height(window: Ma
         assert listed.isFirstColumnSpanned(0, QModelIndex())
         charts.range.follow(60)
         assert titles() == before
-        assert (listed.currentIndex().data(), listed.verticalScrollBar().value()) == ("sessions", position)
+        assert listed.currentIndex().data() == "sessions"
+        assert listed.verticalScrollBar().value() == position
 
 
 @pytest.fixture
@@ -210,7 +218,8 @@ def test_list_is_used_by_keyboard_and_dims_old_values(listed: GraphList, panel: 
     report(live, 3)
     drawn(panel)
     listed.show()
-    items, theme = {key.title: item for key, item in listed.rows.items()}, panel.view.theme
+    items = {key.title: item for key, item in listed.rows.items()}
+    theme = panel.view.theme
     for title, item in items.items():
         assert item.isDisabled() == item.font(0).bold() == (title in ("Custom metrics", "More graphs"))
     listed.setCurrentIndex(QModelIndex())
@@ -260,7 +269,8 @@ def test_listed_values_follow_the_selected_time(listed: GraphList, panel: Graphs
     drawn(panel)
     listed.show()
     model = listed.model()
-    assert (model.index(0, 0).data(), model.index(1, 2).data()) == ("Custom metrics", "405")
+    assert model.index(0, 0).data() == "Custom metrics"
+    assert model.index(1, 2).data() == "405"
     for second, time in (5, "22:13:25"), (10, "22:13:30"):
         panel.pin_at((START_S + second) * NS)
         drawn(panel)
@@ -282,7 +292,8 @@ def test_sparklines_give_way_before_the_longest_name_is_cut(
         QApplication.processEvents()
         hidden.append(listed.isColumnHidden(1))
         assert hidden[-1] or listed.columnWidth(0) > listed.fontMetrics().horizontalAdvance(name)
-    assert (hidden[0], hidden[-1]) == (False, True)
+    assert hidden[0] is False
+    assert hidden[-1] is True
 
 
 def test_only_graphs_with_data_are_offered(listed: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
@@ -306,7 +317,8 @@ async def test_filter_finds_a_metric_without_a_history_and_a_click_draws_it(
         go_on(recorded, 10, leader="node2", term=5, nodes=("node2", "node3"))
     window.resize(1440, 900)
     show(window.view, recorded.monitor)
-    charts, listed = drawn(window.panels.charts), window.panels.graph_list
+    charts = drawn(window.panels.charts)
+    listed = window.panels.graph_list
 
     def texts() -> list[tuple[str, str]]:
         drawn(charts)

@@ -135,7 +135,8 @@ def test_each_part_of_a_failover_is_drawn_at_its_time(qapp: QApplication) -> Non
             NAMES[1]: spans((0, Role.FOLLOWER), (200, Role.CANDIDATE), (300, Role.LEADER)),
         },
     )
-    lanes, off = lanes_in(state), (806, "Status is turned off")
+    lanes = lanes_in(state)
+    off = (806, "Status is turned off")
     drawn = [paint(lanes, lane, Band(700 * NS, 750 * NS)) for lane in (None, *lanes.lanes)]
     assert [[(round(text.left), text.words) for text in texts] for _picture, texts in drawn] == [
         [(0, "a, term 1"), (206, "no leader"), (306, "b, term 2"), (556, "b, term 2"), off],

@@ -70,7 +70,8 @@ def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -
     run(live, 5)
     panel.refresh()
     titles, _leader, slow, _other = legend(panel)
-    assert (titles[1], slow[1]) == ("at 22:13:55", "400 ms")
+    assert titles[1] == "at 22:13:55"
+    assert slow[1] == "400 ms"
     panel.view.navigator.go_back()  # the window does this on Esc
     assert legend(panel)[2][1] == "4 ms"
 
@@ -99,11 +100,14 @@ def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
         live.sent_subscribe(node, ALL_TOPICS - {Topic.LATENCY})
     go_on(live, 10)
     show(panel.view, live.monitor)
-    table, button = drawn(panel).labels.tables[0], panel.labels.title_of(graph(panel)).turn_on
-    assert (table.isVisible(), button.isVisible()) == (False, True)
+    table = drawn(panel).labels.tables[0]
+    button = panel.labels.title_of(graph(panel)).turn_on
+    assert table.isVisible() is False
+    assert button.isVisible() is True
     user.click(panel, place(panel, START_S + 5))
     assert legend(panel)[2][:2] == ["node2", "4 ms"]
-    assert (table.isVisible(), button.isVisible()) == (True, False)
+    assert table.isVisible() is True
+    assert button.isVisible() is False
     assert tip(panel, place(panel, START_S + 18)) == "Turned off"
 
 

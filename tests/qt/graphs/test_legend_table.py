@@ -51,7 +51,8 @@ def graph_of(lines: Sequence[GraphLine], peaks: Sequence[float], pointed_ns: int
     """Return lines that are at 1, except for a peak in second 995. Values above 50 are high."""
     lag = next(known for known in standard_graphs() if known.key == LAG)
     graph = GraphRow(replace(lag, lines=lambda _keys, _state: lines, threshold=50))
-    times_s, state = np.arange(990.0, 1_001), ClusterState()
+    times_s = np.arange(990.0, 1_001)
+    state = ClusterState()
     series = {
         shown.key: Samples(times_s, np.where(times_s == 995, peak, 1.0), np.empty(0))
         for shown, peak in zip(lines, peaks, strict=True)
@@ -94,9 +95,11 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
 
     assert not cells(table, is_cut)
     assert PLACE.contains(table.geometry())
-    assert (table.horizontalHeader().height(), table.height()) == (2 * table.rowHeight(0), 6 * table.rowHeight(0))
+    assert table.horizontalHeader().height() == 2 * table.rowHeight(0)
+    assert table.height() == 6 * table.rowHeight(0)
     colour, stroke = placed.pen_of(lines[1])
-    assert (round(colour.alphaF(), 1), stroke) == (0.6, Qt.PenStyle.DotLine)
+    assert round(colour.alphaF(), 1) == 0.6
+    assert stroke == Qt.PenStyle.DotLine
     latency = GraphRow(standard_graphs()[0])
     assert table_px(9, [placed.graph, latency], 12, STYLE) > table_px(9, [placed.graph], 12, STYLE)
 
@@ -105,7 +108,8 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
 def test_only_line_is_plain_and_its_values_open_their_samples(
     table: LegendTable, sender: str | None, title: str
 ) -> None:
-    placed, opened = graph_of([line("a")._replace(has_sender=bool(sender))], [7]), list[object]()
+    placed = graph_of([line("a")._replace(has_sender=bool(sender))], [7])
+    opened = list[object]()
     placed.graph.sender = sender or ""
     table.isolated.connect(opened.append)
     table.sample_opened.connect(lambda _graph, _line, sample: opened.append(sample))

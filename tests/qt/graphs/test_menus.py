@@ -41,7 +41,8 @@ def context_menu(panel: GraphsPanel, number: int) -> QMenu:
 @pytest.mark.slow
 @pytest.mark.usefixtures("actions")
 def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -> None:
-    enlarge, both = "Enlarge (Esc to go back)", ["Commits", "Latency p99"]
+    enlarge = "Enlarge (Esc to go back)"
+    both = ["Commits", "Latency p99"]
     always = ["", "Automatic scale", "Linear scale", "Logarithmic scale", "Threshold…"]
     always += ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…", "Time range from … to …"]
     for number, offered, choice, expected in (
@@ -61,7 +62,8 @@ def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -
 
 @pytest.mark.slow
 async def test_first_graph_is_copied_unless_another_is_pointed_at(panel: GraphsPanel, actions: GraphActions) -> None:
-    commands, clipboard = {action.title: action for action in actions.create_actions()}, QApplication.clipboard()
+    commands = {action.title: action for action in actions.create_actions()}
+    clipboard = QApplication.clipboard()
     assert list(commands)[:2] == ["Latency", "Commits"]
     panel.setFocus()
     before = QCursor.pos()
@@ -82,9 +84,11 @@ def test_palette_brings_a_graph_into_view_also_with_room_for_one(panel: GraphsPa
     panel.view.navigator.open_node("node2")
     panel.view.navigator.isolate("latency", "node2")
     palette["queue"].run()
-    assert (titles(panel), panel.view.node) == (["queue"], "node2")
+    assert titles(panel) == ["queue"]
+    assert panel.view.node == "node2"
     palette["append_entries p50"].run()
-    assert (titles(panel), graph(panel).isolated) == (["Latency p50"], None)
+    assert titles(panel) == ["Latency p50"]
+    assert graph(panel).isolated is None
     assert panel.shown.keys == ["latency", "metric:gauge:queue", "commit_rate"]
 
 
@@ -94,7 +98,8 @@ def test_menu_of_more_graphs_names_the_time_of_past_values(panel: GraphsPanel) -
     assert [text.split("\t")[0] for text in entries(menu)] == ["(Values at 22:13:30)", "", "queue", "", "Lag", "Term"]
     user.choose_in(menu, "Lag")
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
-    assert (titles(panel), panel.findChildren(QMenu)) == (["Latency p99", "Lag"], [])
+    assert titles(panel) == ["Latency p99", "Lag"]
+    assert panel.findChildren(QMenu) == []
 
 
 def test_scale_is_chosen_in_the_menu(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
@@ -113,7 +118,8 @@ def test_own_threshold_belongs_to_its_cluster(panel: GraphsPanel, live: FakeClus
     user.choose_in(actions.menu(graph(panel)), "Threshold")
     (dialog,) = panel.findChildren(ThresholdDialog)
     user.fill(dialog.value, "3,5\r")
-    assert (graph(panel).reading.is_high, "slow above 3.5\xa0ms" in labels(panel)) == (True, True)
+    assert graph(panel).reading.is_high is True
+    assert ("slow above 3.5\xa0ms" in labels(panel)) is True
     show(panel.view, FakeCluster(name="Other").monitor)
     assert not graph(panel).definition.is_own_threshold
     show(panel.view, live.monitor)

@@ -38,7 +38,8 @@ def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) 
 
 def test_click_takes_the_focus_and_pins_although_the_mouse_slips(panel: GraphsPanel) -> None:
     panel.labels.rpc_menu.setFocus()
-    at, window = place(panel, START_S + 20), panel.windowHandle()
+    at = place(panel, START_S + 20)
+    window = panel.windowHandle()
     QTest.mousePress(window, user.LEFT, pos=at)
     user.point(panel, at + QPoint(2, 9))
     QTest.mouseRelease(window, user.LEFT, pos=at + QPoint(2, 9))
@@ -66,7 +67,8 @@ def test_drag_begins_at_its_own_press_after_a_menu_took_the_release(panel: Graph
 
 
 def test_wheel_steps_between_two_frames_add_up(panel: GraphsPanel) -> None:
-    at, before = QPointF(place(panel, START_S + 20)), panel.scale
+    at = QPointF(place(panel, START_S + 20))
+    before = panel.scale
     nothing = Qt.MouseButton.NoButton, user.NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
     viewport = stack(panel).viewport()
     for _step in range(2):
@@ -100,13 +102,17 @@ def test_plot_has_room_beside_the_side_panel(panel: GraphsPanel) -> None:
 @pytest.mark.slow
 def test_drag_is_shaded_while_it_lasts_and_ends_at_the_edge(panel: GraphsPanel) -> None:
     (shade,) = (item for item in stack(panel).box.allChildren() if isinstance(item, pg.LinearRegionItem))
-    window, outside = panel.windowHandle(), QPoint(5, 80)
+    window = panel.windowHandle()
+    outside = QPoint(5, 80)
     QTest.mousePress(window, user.LEFT, pos=place(panel, START_S + 20))
     user.point(panel, outside)
-    assert (shade.isVisible(), shade.brush.color(), panel.range.selected) == (True, panel.view.theme.accent, None)
+    assert shade.isVisible() is True
+    assert shade.brush.color() == panel.view.theme.accent
+    assert panel.range.selected is None
     QTest.mouseRelease(window, user.LEFT, pos=outside)
     assert [at_s - START_S for at_s in panel.range.selected or ()] == pytest.approx([-20, 20], abs=0.3)
-    assert (shade.isVisible(), panel.pointed_ns) == (False, None)
+    assert shade.isVisible() is False
+    assert panel.pointed_ns is None
 
 
 @pytest.mark.slow
@@ -120,9 +126,11 @@ def test_lines_mark_the_samples_at_the_pointer_and_at_the_click(panel: GraphsPan
     theme = panel.view.theme
     user.click(panel, place(panel, START_S + 10.1))
     user.point(panel, place(panel, START_S + 20.1))
-    assert (lines(), pointed[-1]) == ({10: theme.accent, 20: theme.text_tertiary}, (START_S + 20) * NS)
+    assert lines() == {10: theme.accent, 20: theme.text_tertiary}
+    assert pointed[-1] == (START_S + 20) * NS
     QTest.keyClick(panel, Qt.Key.Key_Right)
-    assert (list(lines().values()), pointed[-1]) == ([theme.accent], None)
+    assert list(lines().values()) == [theme.accent]
+    assert pointed[-1] is None
     QTest.keyClick(panel, Qt.Key.Key_Home)
     assert lines() == {}
 

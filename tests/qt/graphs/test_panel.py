@@ -111,7 +111,8 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert reading(panel) == ("Off", "")
     assert max(samples(panel))[0] <= START_S + 20
     assert "You turned off Latency at 22:13:40." in labels(panel)
-    picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
+    picture = panel.grab().toImage()
+    at = place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
     assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
     button = panel.labels.title_of(graph(panel)).turn_on
@@ -131,7 +132,8 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
     cluster.run(20)
     show(view, cluster.fake.monitor)
     assert graph(panel).current.keys() == {"node-1", "node-2"}
-    cluster.leaders, cluster.term = ("node-1",), 43
+    cluster.leaders = ("node-1",)
+    cluster.term = 43
     for _second in range(40):
         cluster.run(1)
         panel.refresh()
@@ -179,7 +181,8 @@ async def test_lanes_and_graphs_show_earlier_sessions(
     # The first session ended a minute before this one began.
     await until(lambda: min(samples(panel, "commit_rate"))[0] < START_S + 30)
     leaders = [lead.leader for lead in drawn(panel).lanes.leads if lead.leader is not None]
-    assert (leaders[0], leaders[-1]) == ("node1", "node2")
+    assert leaders[0] == "node1"
+    assert leaders[-1] == "node2"
     assert drawn(panel).lanes.leads[0].since_ns < (START_S + 30) * NS
     panel.close_files()
 
@@ -311,7 +314,8 @@ async def test_graph_is_copied_as_data_and_as_picture(
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)\tTime without offset"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0\t2023-11-14 22:13:30.000"
     actions.copy_picture(graph(panel))
-    picture, area = QGuiApplication.clipboard().image(), panel.drawn[0].area.toRect()
+    picture = QGuiApplication.clipboard().image()
+    area = panel.drawn[0].area.toRect()
     assert picture.width() >= panel.width()
     for x in (0, area.right() - 40, area.right() + 10):  # reading, lines, names
         assert any(picture.pixelColor(x + at, y).lightness() > 110 for at in range(20) for y in range(area.height()))
@@ -342,10 +346,12 @@ def test_pyqtgraph_is_not_imported_with_the_panel() -> None:
 
 
 def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: FakeCluster) -> None:
-    loader, now_ns = SampleLoader(Tasks(), lambda: None), live.now_ns
+    loader = SampleLoader(Tasks(), lambda: None)
+    now_ns = live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
     replayed = Period(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
-    loader.periods, loader.is_loading = (replayed,), True
+    loader.periods = (replayed,)
+    loader.is_loading = True
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)
     assert replayed not in loader.request(view_of(live), live.monitor, scale)
     loader.is_loading = False
@@ -356,7 +362,8 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Fa
 async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
     view: ViewContext, recorded: FakeCluster
 ) -> None:
-    path, begun_ns = await written(recorded), recorded.now_ns
+    path = await written(recorded)
+    begun_ns = recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
     show(view, recorded.monitor)
     loader = SampleLoader(Tasks(), lambda: None)
@@ -398,7 +405,8 @@ async def test_live_graphs_have_all_samples_of_yesterday(
         assert len(copy.call_args.args[0].splitlines()) == 1 + count_of_samples
         await until(lambda: not drawn(panel).is_loading)
         values = graph(panel).lines[0].visible.values
-        assert (len(values), values.max()) == (count_of_samples, 900)
+        assert len(values) == count_of_samples
+        assert values.max() == 900
         panel.point((START_S + 21) * NS)
         assert max(graph(panel).current.values()) == 900
     assert placeholders == {"Loading…", ""}
@@ -453,7 +461,9 @@ async def test_zoomed_graphs_have_their_extremes(panel: GraphsPanel, view: ViewC
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
     disk, commits = drawn(panel).graphs
     assert disk.definition.value_text(600).startswith("≈"), "also a live value"
-    assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
+    assert disk.reading.extreme == "peak"
+    assert disk.reading.line == incident.node
+    assert disk.reading.is_high is True
     assert disk.reading.value.startswith("≈")
     assert disk.reading.point is not None
     assert disk.reading.point[1] == max(value for _at_s, _name, value in samples(panel, "wal_fsync"))

@@ -65,14 +65,16 @@ def plot_of(
     times_s = START_S + np.linspace(0, span_s, len(values))
     series = {SeriesKey("commit_rate", "", "value"): Samples(times_s, values, times_s[list(breaks)])}
     graph = GraphRow(next(known for known in standard_graphs() if known.key == COMMIT_RATE))
-    scale, state = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000), ClusterState(off_spans=off)
+    scale = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000)
+    state = ClusterState(off_spans=off)
     graph.update(VisibleData([Period(*scale[:2], state, series, ())], scale, scale.until_ns, state))
     if selected_above is not None:
         graph.definition = replace(graph.definition, threshold=selected_above, is_low_bad=False)
         graph.update(graph.data._replace(focus_s=(START_S, START_S + span_s)))
     bands = []
     for x, px in outages:
-        since_ns, until_ns = scale.at(x), scale.at(x + px)
+        since_ns = scale.at(x)
+        until_ns = scale.at(x + px)
         outage = Outage((since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True)
         bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
     style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, markers)
@@ -110,13 +112,15 @@ def test_time_without_data_is_hatched() -> None:
 
 @pytest.mark.parametrize("highest", [3.0, 900.0], ids=["linear", "log"])
 def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> None:
-    plot, times_s = plot_of(np.ones(11), 10), START_S + np.arange(11.0)
+    plot = plot_of(np.ones(11), 10)
+    times_s = START_S + np.arange(11.0)
     values = {"min": np.array([1.0, 1, 0, *[1] * 8]), "avg": np.full(11, 1.1), "max": np.full(11, highest)}
     series = {
         SeriesKey("rpc_range", "vote", stat): Samples(times_s, values[stat], times_s[[5, 6] if stat == "min" else [8]])
         for stat in RANGE_STATS
     }
-    graph, data = GraphRow(range_graphs(series)[0]), plot._placed.graph.data
+    graph = GraphRow(range_graphs(series)[0])
+    data = plot._placed.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
     plot.draw(PlacedGraph(graph, plot._placed.area, plot._placed.style))
     picture = picture_of(plot)
@@ -133,7 +137,8 @@ def test_zero_is_drawn_on_a_log_scale() -> None:
 def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
     plot = plot_of(np.arange(100_000.0))
     (curve,) = (item for item in plot.box.allChildren() if isinstance(item, pg.PlotCurveItem))
-    assert (curve.opts["pen"].widthF(), curve.opts["pen"].isCosmetic()) == (1, True)
+    assert curve.opts["pen"].widthF() == 1
+    assert curve.opts["pen"].isCosmetic() is True
     assert len(curve.getData()[0]) < 2_100
     assert not any(plot.box.autoRangeEnabled())
     assert not plot.left.grid
@@ -166,10 +171,8 @@ def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pyte
 
 
 def test_grid_markers_and_shaded_times_are_at_their_pixels() -> None:
-    marker, off = (
-        Marker((START_S + 220) * NS, ""),
-        Gap("", "topic_off", (START_S + 800) * NS, topic=Topic.STATUS),
-    )
+    marker = Marker((START_S + 220) * NS, "")
+    off = Gap("", "topic_off", (START_S + 800) * NS, topic=Topic.STATUS)
     plot = plot_of(np.linspace(-4, 4, 1_000), outages=[(200, 40), (500, 1)], markers=[marker], off=(off,))
     picture = picture_of(plot)
     pixels = row(picture, 20)[100:]
@@ -194,6 +197,7 @@ def test_selected_peak_has_a_dot_only_if_it_is_high(threshold: float, has_dot: b
 def test_empty_plot_says_so_near_its_top() -> None:
     plot = plot_of(np.empty(0))
     (label,) = (item for item in plot.box.allChildren() if isinstance(item, pg.TextItem))
-    assert (label.textItem.toPlainText(), label.textItem.defaultTextColor()) == ("No data", DARK.text_secondary)
+    assert label.textItem.toPlainText() == "No data"
+    assert label.textItem.defaultTextColor() == DARK.text_secondary
     assert label.textItem.font().family() == ui_font().family()
     assert [label.scenePos().x(), label.scenePos().y()] == pytest.approx([100, 33], abs=1)

@@ -15,7 +15,9 @@ class Reader:
     """Counts seconds from the start of the journal, which has the seconds 0 to 30 and 90 to 132."""
 
     def __init__(self, cluster: FakeCluster) -> None:
-        self.view, self.tasks, self.loading_at_change = view_of(cluster), strict_tasks(), list[bool]()
+        self.view = view_of(cluster)
+        self.tasks = strict_tasks()
+        self.loading_at_change = list[bool]()
         self.loader: SampleLoader = SampleLoader(
             self.tasks, lambda: self.loading_at_change.append(self.loader.is_loading)
         )
@@ -38,7 +40,8 @@ class Reader:
 @pytest.mark.slow
 async def test_missing_range_is_read_with_half_its_length_on_either_side(recorded: FakeCluster) -> None:
     reader = Reader(recorded)
-    assert (await reader.loaded(), reader.loading_at_change) == ([], [False])
+    assert await reader.loaded() == []
+    assert reader.loading_at_change == [False]
     steps: list[tuple[str, float, float, bool, list[float]]] = [
         ("before the journal", -50, -10, False, []),
         ("earlier session", 10, 18, True, [6, 22]),
@@ -60,14 +63,18 @@ async def test_nothing_of_a_journal_stays_or_arrives_after_it_was_left(recorded:
     reader = Reader(recorded)
     loader = reader.loader
     loader.close()
-    assert (await reader.loaded(), loader.first_ns) == ([], None)
+    assert await reader.loaded() == []
+    assert loader.first_ns is None
     loader.open(recorded.monitor.recording_path)
     await reader.loaded()
     assert reader.starts_reading(10, 18)
     loader.open(tmp_path / "missing.journal")
-    assert (await reader.loaded(), loader.first_ns, loader.is_loading) == ([], None, False)
+    assert await reader.loaded() == []
+    assert loader.first_ns is None
+    assert loader.is_loading is False
     loader.first_ns = START_S * NS  # as if the file was deleted later
-    assert (reader.starts_reading(10, 18), await reader.loaded()) == (True, [])
+    assert reader.starts_reading(10, 18) is True
+    assert await reader.loaded() == []
 
 
 async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(recorded: FakeCluster) -> None:
@@ -85,7 +92,8 @@ async def test_growing_journal_is_read_again_once_the_missing_end_would_be_seen(
 
 @pytest.mark.slow
 async def test_recording_shows_what_is_in_memory_until_its_range_is_read(recorded: FakeCluster) -> None:
-    reader, replay = Reader(recorded), await open_replay(await written(recorded), recorded.monitor.config)
+    reader = Reader(recorded)
+    replay = await open_replay(await written(recorded), recorded.monitor.config)
     show(reader.view, None)  # or its own journal would lead back to the live cluster
     show(reader.view, replay)
     await reader.loaded()

@@ -14,10 +14,13 @@ AREA = QRectF(0, 24, WIDTH, 30)
 
 
 def test_selected_time_has_its_own_flag_while_it_is_in_view(live: FakeCluster) -> None:
-    view, scale = view_of(live), TimeScale(live.now_ns - WIDTH * NS, live.now_ns, WIDTH)
+    view = view_of(live)
+    scale = TimeScale(live.now_ns - WIDTH * NS, live.now_ns, WIDTH)
     view.navigator.select_time(scale.at(400))
     now, selected = time_flags(view, scale, AREA, 11, scale.at(400), is_following=True)
-    assert (now.text, selected.text, selected.fill) == ("now", "22:03:20", DARK.accent_fill)
+    assert now.text == "now"
+    assert selected.text == "22:03:20"
+    assert selected.fill == DARK.accent_fill
     assert [now.place.right(), selected.place.center().x()] == pytest.approx([WIDTH, 400])
     assert AREA.contains(selected.place)
     view.navigator.select_time(scale.since_ns - NS)

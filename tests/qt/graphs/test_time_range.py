@@ -103,7 +103,8 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
 def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
-    at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
+    at = place(panel, START_S + 20)
+    length_ns = drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
     user.turn_wheel(stack(panel).viewport(), 1, at)
     assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
     assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
@@ -136,7 +137,8 @@ def test_range_button_shows_and_changes_the_range(
     menu.show_range(view.times, view.present_ns)
     assert button.text() == "1\xa0min"
     user.choose_in(menu, "1\xa0h")
-    assert (button.text(), button.accessibleName()) == ("1\xa0h", "Time range: 1\xa0h")
+    assert button.text() == "1\xa0h"
+    assert button.accessibleName() == "Time range: 1\xa0h"
     button.show()
     user.click(button)
     assert [action.text() for action in menu.actions() if action.isChecked()] == ["1\xa0h"]
@@ -185,7 +187,8 @@ def berlin() -> Iterator[None]:
 def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(panel: GraphsPanel) -> None:
     show(panel.view, FakeCluster(start_s=START_S - 29 * 86_400).monitor)
     summer_s = START_S - 30 * 86_400
-    shown, known = (summer_s, summer_s + 60), (summer_s - 86_400, START_S)
+    shown = (summer_s, summer_s + 60)
+    known = (summer_s - 86_400, START_S)
     RangeDialog(panel, panel.range, shown, known, TimeStyle.LOCAL).accept()
     assert panel.range.selected == shown
 
@@ -308,7 +311,8 @@ def test_axis_changes_its_scale_at_most_twice_in_ten_minutes(
     view: ViewContext, settings: QSettings, length_s: int, history_s: int
 ) -> None:
     settings.setValue("range", length_s)
-    shown, lengths_s = VisibleRange(view, settings, lambda: START_S - history_s), set()
+    shown = VisibleRange(view, settings, lambda: START_S - history_s)
+    lengths_s = set()
     for now_s in range(START_S, START_S + 590):
         shown.fit_to_data(now_s * NS)
         start_s, end_s = shown.visible(now_s * NS, 900)
@@ -324,7 +328,8 @@ def test_axis_keeps_its_scale_while_the_pointer_is_over_the_graphs(panel: Graphs
     before = drawn(panel).drawn[0].area
     run(live, 20, p99_ms=900)
     panel.refresh()
-    assert (round(drawn(panel).scale.span_ns / NS), panel.drawn[0].area) == (60, before)
+    assert round(drawn(panel).scale.span_ns / NS) == 60
+    assert panel.drawn[0].area == before
     user.leave(panel)
     run(live, 5)
     panel.refresh()

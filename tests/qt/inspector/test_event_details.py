@@ -87,7 +87,8 @@ async def test_event_is_explained_with_where_to_look(page: EventDetails, recorde
 
 @pytest.mark.slow
 async def test_related_event_is_one_click_away(page: EventDetails, recorded: FakeCluster) -> None:
-    (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
+    (lost,) = numbers_of(recorded, "leader_lost")
+    elected = numbers_of(recorded, "leader_change")[-1]
     select_event(page._view, lost)
     await until(lambda: "Loading…" not in text_of(page))
     assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)

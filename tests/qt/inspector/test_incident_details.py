@@ -54,7 +54,8 @@ def cluster() -> RealCluster:
 
 
 async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, cluster: RealCluster) -> None:
-    page, health = explain(cluster.fake), cluster.fake.monitor.state.health
+    page = explain(cluster.fake)
+    health = cluster.fake.monitor.state.health
     assert page.title == health.headline == "node-2 is probably down"
     assert page.text.plain_text.startswith("Impact on writes")
     for sentence in ("One more failure", "Connectivity"):
@@ -62,7 +63,8 @@ async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, clu
 
 
 async def test_why_does_not_repeat_a_headline_that_has_a_detail(explain: Explain) -> None:
-    cluster, fake = PolledCluster(), FakeCluster()
+    cluster = PolledCluster()
+    fake = FakeCluster()
     cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=QUOTA)
     cluster.run(6)
     for observation in cluster.observations:
@@ -91,7 +93,8 @@ async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(
     explain: Explain, live: FakeCluster
 ) -> None:
     page = explain(live)
-    text, command = page.text, "etcdctl member remove '<b>&'"
+    text = page.text
+    command = "etcdctl member remove '<b>&'"
     text.show_body(steps([Step("Remove it.", "It never ran.", command)]), "steps")
     cursor = text.document().find("etcdctl")
     assert cursor.block().text() == command

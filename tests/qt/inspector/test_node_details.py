@@ -107,7 +107,8 @@ def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: RealCluster) -> 
 def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.leaders = ("node-1", "node-3")
     cluster.run(17)
-    page, other = page_of(qtbot, cluster.fake, "node-1"), page_of(qtbot, cluster.fake, "node-2")
+    page = page_of(qtbot, cluster.fake, "node-1")
+    other = page_of(qtbot, cluster.fake, "node-2")
     conflict = cluster.fake.monitor.state.health.findings[0].text
     assert conflict in page.text.plain_text
     assert conflict not in other.text.plain_text

@@ -43,7 +43,10 @@ async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, fak
     await noted(window, "")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
-    assert (note.at_ns, note.until_ns, note.event, note.text) == (fake.now_ns, None, None, "")
+    assert note.at_ns == fake.now_ns
+    assert note.until_ns is None
+    assert note.event is None
+    assert note.text == ""
 
 
 async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fake: FakeCluster) -> None:
@@ -56,7 +59,9 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fa
     click(dialog.save)
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
-    assert (note.at_ns, note.event, note.text) == (fake.monitor.log[number].at_ns, number, "Here\nit began")
+    assert note.at_ns == fake.monitor.log[number].at_ns
+    assert note.event == number
+    assert note.text == "Here\nit began"
 
 
 async def test_b_bookmarks_the_selected_range(window: MainWindow, fake: FakeCluster) -> None:
@@ -65,7 +70,8 @@ async def test_b_bookmarks_the_selected_range(window: MainWindow, fake: FakeClus
     await noted(window, "all of it")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
-    assert ((note.at_ns, note.until_ns), note.event) == (chosen, None)
+    assert (note.at_ns, note.until_ns) == chosen
+    assert note.event is None
 
 
 async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_is(
@@ -132,11 +138,13 @@ async def test_bookmarks_need_a_recording(window: MainWindow) -> None:
 
 async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow) -> None:
     await noted(window, "the lease expired")
-    notes, graphs = window.playback_controller.notes_controller.list.model, window.panels.charts
+    notes = window.playback_controller.notes_controller.list.model
+    graphs = window.panels.charts
     window.playback_controller.notes_controller.show_list()
     await until(lambda: bool(notes.rows and graphs.notes))
     show(window.view, FakeCluster().monitor)
-    assert (notes.rows, graphs.notes) == ([], ())
+    assert notes.rows == []
+    assert graphs.notes == ()
 
 
 async def test_text_is_kept_if_a_note_cannot_be_written(

@@ -103,7 +103,8 @@ async def test_selected_range_is_the_default(window: MainWindow, fake: FakeClust
     dialog.start()
     await until(lambda: not dialog.is_writing)
     with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as whole:
-        extent, all_there_is = part.extent(), whole.extent()
+        extent = part.extent()
+        all_there_is = whole.extent()
     assert extent.first_ns is not None
     assert extent.last_ns is not None
     assert selected[0] <= extent.first_ns <= extent.last_ns < selected[1]
@@ -200,7 +201,8 @@ def test_time_ranges_show_their_end() -> None:
     ]
     assert plain[0].span == (now_ns - 300 * NS, now_ns + 1)
     assert plain[0].detail == "until 2023-11-14 22:13:20 UTC"
-    view, chosen = (now_ns - 60 * NS, now_ns), (now_ns - 30 * NS, now_ns - 10 * NS)
+    view = (now_ns - 60 * NS, now_ns)
+    chosen = (now_ns - 30 * NS, now_ns - 10 * NS)
     more = time_span_options(now_ns, chosen, view, TimeStyle.RELATIVE)
     assert [choice.span for choice in more if choice.is_default] == [chosen]
     assert view in [choice.span for choice in more]

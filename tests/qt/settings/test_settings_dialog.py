@@ -57,7 +57,8 @@ def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: Setting
     assert list(dialog.rows) == [setting.path for setting in settings]
     for setting in settings:
         widget = dialog.rows[setting.path].control.widget
-        assert (widget.accessibleName(), widget.accessibleDescription()) == (setting.title, setting.about)
+        assert widget.accessibleName() == setting.title
+        assert widget.accessibleDescription() == setting.about
 
 
 def test_change_applies_immediately_and_is_saved(dialog: SettingsDialog, live: LiveSettings) -> None:
@@ -74,13 +75,15 @@ def test_change_applies_immediately_and_is_saved(dialog: SettingsDialog, live: L
 
 
 def test_unfinished_input_stays_while_another_setting_changes(dialog: SettingsDialog, live: LiveSettings) -> None:
-    spin, hours = number(dialog, DAYS), dialog.rows["alerts", "quiet_hours"].control.widget
+    spin = number(dialog, DAYS)
+    hours = dialog.rows["alerts", "quiet_hours"].control.widget
     assert isinstance(hours, QLineEdit)
     spin.selectAll()
     QTest.keyClicks(spin, "30")
     QTest.keyClicks(hours, "22:00")
     live.put(THEME, "light")
-    assert (spin.lineEdit().text(), hours.text()) == ("30", "22:00")
+    assert spin.lineEdit().text() == "30"
+    assert hours.text() == "22:00"
 
 
 def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(

@@ -105,13 +105,12 @@ def test_each_value_gets_old_when_its_own_report_is_overdue(state: ClusterState)
 
     silent = replace(state, nodes={**state.nodes, "node2": replace(state.nodes["node2"], is_stale=True, lag=None)})
     card = follower(silent, later_s=3)
-    assert (card.note, old_labels(card)) == (
-        "last status 3\xa0s ago",
-        ["Term", "Commit", "Applied", "Last snapshot"],
-    )
+    assert card.note == "last status 3\xa0s ago"
+    assert old_labels(card) == ["Term", "Commit", "Applied", "Last snapshot"]
     assert CardValue("Uptime", UNKNOWN) in card.values
     off = replace(silent, off_spans=(Gap("", "topic_off", 1, topic=Topic.STATUS),))
-    assert (follower(off).note, old_labels(follower(off))) == ("", [])
+    assert follower(off).note == ""
+    assert old_labels(follower(off)) == []
     stopped = follower(off, replace(pushed, report=replace(pushed.report, stopped=state.last_tick)))
     assert stopped.values[1:] == (CardValue("Uptime", UNKNOWN), CardValue("Last snapshot", UNKNOWN, is_old=True))
 
@@ -128,7 +127,8 @@ def test_each_value_gets_old_when_its_own_report_is_overdue(state: ClusterState)
 def test_snapshot_is_new_if_its_index_changed_while_statuses_were_timely(
     state: ClusterState, kind: Kind, steady_s: int | None, shown: str
 ) -> None:
-    observer, seen = state.observers["node2"], Observation("node2", 1, state.now_ns - 5 * NS, kind, "")
+    observer = state.observers["node2"]
+    seen = Observation("node2", 1, state.now_ns - 5 * NS, kind, "")
     report = replace(observer.report, snapshot=Sourced(Snapshot(7), seen))
     freshness = replace(observer.freshness, steady_ns=steady_s and state.now_ns - steady_s * NS)
     assert follower(state, replace(observer, report=report, freshness=freshness)).values[-1].text == shown
@@ -201,4 +201,5 @@ def test_unknown_role_is_shown_as_its_server_wrote_it(live: FakeCluster) -> None
     live.frame("node2", "status", {"node_id": "node2", "state": "Witness", "term": 4})
     live.wait(1)
     card = follower(live.monitor.state)
-    assert (card.state, card.is_past) == ("Witness", False)
+    assert card.state == "Witness"
+    assert card.is_past is False

@@ -100,7 +100,8 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
     live.wait(42)
     header.refresh()
-    assert (header.headline.text, header.headline.duration) == ("Lost the connection to all nodes", "42\xa0s")
+    assert header.headline.text == "Lost the connection to all nodes"
+    assert header.headline.duration == "42\xa0s"
     assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
@@ -151,7 +152,8 @@ def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: F
     live.wait(60)
     header.refresh()
     assert header.headline == before
-    assert (header.time.text()[:10], header.live.text()) == ("as it was ", "Now: Unknown")
+    assert header.time.text()[:10] == "as it was "
+    assert header.live.text() == "Now: Unknown"
     view.navigator.go_live()
     header.refresh()
     assert header.headline.text == "Unknown"
@@ -232,7 +234,8 @@ def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
     show(view, live.monitor)
     header.resize(1300, header.height())
     title = header.heading.title
-    assert (title.font().pixelSize(), header.height()) == (42, 150)
+    assert title.font().pixelSize() == 42
+    assert header.height() == 150
     assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text
 
 
@@ -245,24 +248,30 @@ def fill_of(header: Header, part: QWidget) -> QColor:
 def test_top_bar_cannot_be_taken_for_the_present_during_a_pause(
     header: Header, view: ViewContext, live: FakeCluster
 ) -> None:
-    stop, pause = ToolButton("Stop the leader"), header.pause
+    stop = ToolButton("Stop the leader")
+    pause = header.pause
     header.add_demo_buttons(ToolButton("Other faults…"), stop)
     apply_style_sheet(header, DARK)
     view.time_changed.connect(header.refresh)
     show(view, live.monitor, FakeDemo())
     go_on(live, 30, "node3")
     click(pause)
-    assert (pause.text(), pause.toolTip()) == ("Go live", "")
-    assert (header.time.isVisible(), stop.isVisible()) == (True, False)
-    assert (fill_of(header, header.cluster), fill_of(header, pause)) == (DARK.accent_fill, DARK.on_accent)
+    assert pause.text() == "Go live"
+    assert pause.toolTip() == ""
+    assert header.time.isVisible() is True
+    assert stop.isVisible() is False
+    assert fill_of(header, header.cluster) == DARK.accent_fill
+    assert fill_of(header, pause) == DARK.on_accent
     assert header.live.toolTip().startswith("Now: node3 is not responding.")
     assert header.live.property("health") == Health.DEGRADED
 
     go_on(live, 30)
     click(pause)
-    assert (pause.text(), pause.icon().isNull()) == ("Pause", False)
+    assert pause.text() == "Pause"
+    assert pause.icon().isNull() is False
     assert "Recording continues" in pause.toolTip()
-    assert (header.time.isVisible(), stop.isVisible()) == (False, True)
+    assert header.time.isVisible() is False
+    assert stop.isVisible() is True
     assert fill_of(header, header.cluster) == fill_of(header, header.live) != DARK.accent_fill
     assert "Nothing is recorded." in header.live.toolTip()
     assert header.live.property("health") == Health.HEALTHY
@@ -285,11 +294,13 @@ def test_time_that_was_not_recorded_has_no_health_symbol(header: Header, view: V
     assert symbol.isVisible()
     view.navigator.select_time(live.now_ns - 60 * NS)
     header.refresh()
-    assert (header.headline.text, symbol.isVisible()) == ("Nothing was recorded", False)
+    assert header.headline.text == "Nothing was recorded"
+    assert symbol.isVisible() is False
 
 
 def test_one_lost_member_offers_why_and_not_to_reconnect(header: Header, view: ViewContext, live: FakeCluster) -> None:
     live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
     go_on(live, 30, "node3")
     show(view, live.monitor)
-    assert (header.why.isVisible(), header.reconnect.isVisible()) == (True, False)
+    assert header.why.isVisible() is True
+    assert header.reconnect.isVisible() is False

@@ -41,7 +41,8 @@ def test_leader_has_no_time_if_its_election_was_not_seen(
     nodes.refresh()
     assert list(nodes.cards) == ["node1", "node2", "node3"]
     leader = nodes.cards["node1"].card
-    assert (leader.state, leader.is_lost) == ("Leader", False)
+    assert leader.state == "Leader"
+    assert leader.is_lost is False
     assert (
         " ".join(leader.text.split())
         == "node1: Leader, Term 4, Commit 104 221, Applied 104 221, Lag 0, Uptime —, Last snapshot —"
@@ -61,12 +62,16 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     show(view, made.fake.monitor)
     nodes.refresh()
     assert list(nodes.cards) == ["node1", "node2", "node3"]
-    first, second = nodes.cards[leader], nodes.cards[made.leader]
-    assert (first.card.node, first.card.state, first.card.is_lost) == (leader, state, True)
+    first = nodes.cards[leader]
+    second = nodes.cards[made.leader]
+    assert first.card.node == leader
+    assert first.card.state == state
+    assert first.card.is_lost is True
     assert first.card.cause.startswith("since")
     assert first.card.values[0].text.isdigit()
     assert first.card.values[0].is_old
-    assert (second.card.state, "since" in second.card.note) == ("Leader", True)
+    assert second.card.state == "Leader"
+    assert ("since" in second.card.note) is True
     assert ("Uptime —" in first.card.text) is (fault is Stop)
     for node in nodes.cards:
         made.fake.sent_subscribe(node, frozenset())
@@ -84,8 +89,10 @@ def test_old_reports_show_the_last_known_role_and_their_age(
     show(view, live.monitor)
     nodes.refresh()
     card = nodes.cards["node1"].card
-    assert (card.state, card.is_past) == ("was leader", True)
-    assert (card.note, card.values[0]) == ("42\xa0s ago", CardValue("Term", "4", is_old=True))
+    assert card.state == "was leader"
+    assert card.is_past is True
+    assert card.note == "42\xa0s ago"
+    assert card.values[0] == CardValue("Term", "4", is_old=True)
 
 
 def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:
@@ -119,7 +126,8 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
     (link,) = (link for link in nodes.cards["node2"].links if link.isVisible())
     with qtbot.waitSignal(view.subscriptions_requested):
         click(link)
-    assert (link.accessibleName(), view.node) == ("Uptime of node2: turned off", None)
+    assert link.accessibleName() == "Uptime of node2: turned off"
+    assert view.node is None
     live.sent_subscribe("node1", ALL_TOPICS)
     nodes.refresh()
     assert link.isHidden()
@@ -182,7 +190,8 @@ def test_cards_leave_out_what_does_not_fit_and_go_with_their_nodes(
 def test_cause_is_shown_once_and_as_fully_as_it_fits(
     qtbot: QtBot, view: ViewContext, labels: set[str] | None, room: int, expected: list[str]
 ) -> None:
-    card, cause = NodeCard(view), ("slow", "its disk needs far more time for each write than it usually does")
+    card = NodeCard(view)
+    cause = ("slow", "its disk needs far more time for each write than it usually does")
     qtbot.addWidget(card)
     card.resize(room + 2 * PAD, 80)
     card.show()

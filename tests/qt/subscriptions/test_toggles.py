@@ -46,7 +46,8 @@ def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot,
     assert not any(switch.isChecked() for switch in popover.switches.values())
     assert popover.switches[Topic.UPTIME].traffic == "off since 22:13"
     click(popover.all)
-    assert (live.monitor.topics, popover.isVisible()) == (ALL_TOPICS, True)
+    assert live.monitor.topics == ALL_TOPICS
+    assert popover.isVisible() is True
     QTest.keyClick(popover, Qt.Key.Key_Escape)
     assert not popover.isVisible()
 
@@ -67,7 +68,8 @@ def test_first_switch_has_a_focus_ring_only_for_the_keyboard(
 def test_popover_is_below_its_button_and_follows_the_cluster_while_it_is_open(qtbot: QtBot, live: FakeCluster) -> None:
     view = view_of(live)
     header = header_of(qtbot, view)
-    button, popover = header.subscriptions, header.subscriptions.popover
+    button = header.subscriptions
+    popover = header.subscriptions.popover
     (timer,) = popover.findChildren(QTimer, options=Qt.FindChildOption.FindDirectChildrenOnly)
     timer.setInterval(1)
     click(button)
@@ -99,11 +101,9 @@ def test_command_toggles_a_topic_and_a_narrow_button_counts_only_if_one_is_off(q
     assert status.is_on is not None
     for is_on, text in ((False, "6 of 7"), (True, "")):
         status.run()
-        assert (Topic.STATUS in live.monitor.topics, status.is_on(), header.subscriptions.text()) == (
-            is_on,
-            is_on,
-            text,
-        )
+        assert (Topic.STATUS in live.monitor.topics) == is_on
+        assert status.is_on() == is_on
+        assert header.subscriptions.text() == text
 
 
 def test_etcd_has_no_subscriptions(qtbot: QtBot, fake: FakeCluster) -> None:
@@ -122,7 +122,8 @@ def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot,
     popover = header.subscriptions.popover
     press(popover, "Return")
     assert all(switch.isChecked() and not switch.isEnabled() for switch in popover.switches.values())
-    assert (popover.all.isVisible(), popover.none.isVisible()) == (False, False)
+    assert popover.all.isVisible() is False
+    assert popover.none.isVisible() is False
     assert refusals(header) == ["", popover.note.text()]
 
 
@@ -130,7 +131,8 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:
     cluster = RealCluster("node-3")
     cluster.open()
     cluster.run(18)
-    state, now_ns = cluster.fake.monitor.state, cluster.fake.now_ns
+    state = cluster.fake.monitor.state
+    now_ns = cluster.fake.now_ns
     assert traffic_text(state, Topic.LATENCY, now_ns) == "last 1\xa0s ago"
     assert traffic_text(state, Topic.STATUS, now_ns).endswith(" per minute")
     assert traffic_text(state, Topic.PEER_CHANGES, now_ns) == "no messages yet"
@@ -142,7 +144,8 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
     made = SimulatedFake()
     monitor = made.fake.monitor
     await made.run(20)
-    first, follower = monitor.log.end, next(node for node in monitor.state.members if node != made.leader)
+    first = monitor.log.end
+    follower = next(node for node in monitor.state.members if node != made.leader)
     alerts = Alerts()
     for topics in (ALL_TOPICS - {topic}, ALL_TOPICS):
         made.subscribe(topics)
@@ -153,7 +156,10 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
             alerts, began = check_alerts(alerts, find_conditions(monitor.state), made.fake.now_ns)
             assert not began
     state = monitor.state
-    assert (state.health.level, state.gaps, state.blind_spans, state.recent_findings) == (Health.HEALTHY, (), (), ())
+    assert state.health.level == Health.HEALTHY
+    assert state.gaps == ()
+    assert state.blind_spans == ()
+    assert state.recent_findings == ()
     events = [monitor.log[number] for number in range(first, monitor.log.end)]
     assert [event.type for event in events if event.severity > Severity.INFO] == ["subscription"] * 2
     for key, own in (
@@ -168,7 +174,8 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
 async def test_status_off_is_the_headline_and_a_fault_is_found_when_it_is_on_again(qtbot: QtBot) -> None:
     made = SimulatedFake()
     await made.run(10)
-    leader, monitor = made.leader, made.fake.monitor
+    leader = made.leader
+    monitor = made.fake.monitor
     made.subscribe(ALL_TOPICS - {Topic.STATUS})
     header = header_of(qtbot, view_of(made.fake))
     assert header.headline == (
@@ -180,7 +187,8 @@ async def test_status_off_is_the_headline_and_a_fault_is_found_when_it_is_on_aga
     await made.fault(Stop(leader))
     await made.run(15)
     assert not monitor.state.open_incidents
-    assert (header.turn_on.isVisible(), header.why.isVisible()) == (True, False)
+    assert header.turn_on.isVisible() is True
+    assert header.why.isVisible() is False
     click(header.turn_on)
     made.subscribe(monitor.topics)
     await made.run(8)

@@ -101,14 +101,16 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> N
     head, first, _second = preview_of(dialog).splitlines()
     assert head.split() == ["time", "node", "summary"]
     assert first[head.index("summary") :] == "p0 was added to the cluster."
-    assert (dialog.preview.isReadOnly(), dialog.preview.tabChangesFocus()) == (True, True)
+    assert dialog.preview.isReadOnly() is True
+    assert dialog.preview.tabChangesFocus() is True
     assert dialog.preview.lineWrapMode() is dialog.preview.LineWrapMode.NoWrap
     await settled()
     assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 13 columns"
     assert dialog.size_note.text().startswith("2 rows, about ")
     assert dialog.is_utc.isChecked()
     user.click(dialog.is_utc)
-    assert (dialog.zone, dialog.copy.isEnabled()) == (None, False)
+    assert dialog.zone is None
+    assert dialog.copy.isEnabled() is False
     user.click(dialog.is_utc)
     user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
@@ -121,8 +123,10 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> N
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
     user.click(dialog.formats.buttons[Format.FRAMES])
     await until(lambda: preview_of(dialog).startswith('{"received_at":"2023-11-14T22:13:20'))
-    assert (dialog.is_utc.isEnabled(), dialog.is_utc.toolTip()) == (False, "This format always uses UTC")
-    assert (dialog.preview_note.text(), dialog.size_note.text()) == ("", "")
+    assert dialog.is_utc.isEnabled() is False
+    assert dialog.is_utc.toolTip() == "This format always uses UTC"
+    assert dialog.preview_note.text() == ""
+    assert dialog.size_note.text() == ""
     assert Format.FRAMES.description[1:] in dialog.format_note.text()
     user.fill(dialog.path, "a.csv")
     await until(lambda: preview_of(dialog).startswith("time "))
@@ -278,7 +282,9 @@ async def test_with_nothing_to_export_the_button_is_off_and_says_why(qtbot: QtBo
     dialog = dialog_of(qtbot, monitor, Query(filter=parse_filter("absent")))
     await until(lambda: "Nothing to export" in preview_of(dialog))
     await settled()
-    assert (dialog.save_button.isEnabled(), dialog.copy.isEnabled(), dialog.size_note.text()) == (False, False, "")
+    assert dialog.save_button.isEnabled() is False
+    assert dialog.copy.isEnabled() is False
+    assert dialog.size_note.text() == ""
     user.click(dialog.scopes[-1])
     assert dialog.save_button.isEnabled()
     await settled()
@@ -304,7 +310,8 @@ async def test_recording_that_has_gone_is_reported(qtbot: QtBot, replay: Replay)
     user.click(dialog.scopes[-1])
     await settled()
     assert replay.recording_path.name in dialog.message.text()
-    assert (preview_of(dialog), dialog.preview_note.text()) == (dialog.message.text(), "")
+    assert preview_of(dialog) == dialog.message.text()
+    assert dialog.preview_note.text() == ""
 
 
 @pytest.mark.parametrize(
@@ -362,7 +369,9 @@ async def test_suffix_chooses_the_format_and_both_folder_and_format_are_remember
     assert (tmp_path / "a.MD").read_text("utf-8").startswith("# Timeline of")
     again = dialog_of(qtbot, monitor, settings=settings)
     offered = Path(again.path.text())
-    assert (offered.parent, offered.suffix, again.format) == (tmp_path, ".md", Format.MARKDOWN)
+    assert offered.parent == tmp_path
+    assert offered.suffix == ".md"
+    assert again.format == Format.MARKDOWN
     await settled()
 
 
@@ -392,7 +401,9 @@ async def test_existing_file_is_replaced_only_after_asking(
 async def test_dialog_and_command_write_the_same_rows(
     qtbot: QtBot, tmp_path: Path, query: Query, arguments: tuple[str, ...]
 ) -> None:
-    recording, window, command = tmp_path / "a.helios", tmp_path / "window.csv", tmp_path / "command.csv"
+    recording = tmp_path / "a.helios"
+    window = tmp_path / "window.csv"
+    command = tmp_path / "command.csv"
     observations, _words = played([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
     write_journal(recording, observations)
     replay = await open_replay(recording, ClusterConfig("Test", (), Credentials()))
@@ -438,7 +449,8 @@ async def test_markdown_has_the_promised_rows_and_all_steps_share_one_timeline(
         assert dialog.size_note.text().startswith("24 rows")
         user.click(dialog.formats.buttons[Format.MARKDOWN])
         await settled()
-        assert (dialog.counts[0].text(), dialog.size_note.text().partition(",")[0]) == ("24 ungrouped", "12 rows")
+        assert dialog.counts[0].text() == "24 ungrouped"
+        assert dialog.size_note.text().partition(",")[0] == "12 rows"
         await save(dialog, tmp_path / "rows.md")
     assert (tmp_path / "rows.md").read_text("utf-8").count("fault ") == 12
     assert built.call_count == 1

@@ -84,13 +84,15 @@ def test_page_of_a_growing_flood_follows_or_counts_what_is_new(
     earlier = Query(query.kinds, EventFilter(until_ns=timeline.newest(query, 3)[-1].at_ns))
     shown = Pager(timeline, earlier, UTC, Page()).newest()
     pager = Pager(timeline, query, UTC, shown)
-    assert (pager.held().rows, pager.held().unseen) == (shown.rows, 3)
+    assert pager.held().rows == shown.rows
+    assert pager.held().unseen == 3
     assert "297 times" in shown.groups[0].row.subject
     assert [group.row for group in pager.followed().groups] == [group.row for group in pager.newest().groups]
 
 
 def test_burst_of_periodic_messages_leaves_no_hole_while_the_range_moves_on(timeline: Timeline) -> None:
-    kinds, step = frozenset({RowKind.PERIODIC}), loader.STEP
+    kinds = frozenset({RowKind.PERIODIC})
+    step = loader.STEP
     rows = timeline.newest(Query(kinds), 4 * step)
     moved = Query(kinds, EventFilter(since_ns=rows[3 * step - 1].at_ns))
     page = Pager(timeline, moved, UTC, Page(rows[2 * step :])).followed()

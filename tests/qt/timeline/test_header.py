@@ -56,7 +56,8 @@ def test_chips_without_rows_or_room_are_in_the_menu(qtbot: QtBot) -> None:
     for checked, kinds in (([], {RowKind.ERRORS, RowKind.NOTES}), (["Notes 1"], {RowKind.ERRORS})):
         user.click(chips.more)
         entries = open_menu().actions()
-        assert (len(entries), [entry.text() for entry in entries if entry.isChecked()]) == (len(RowKind) - 1, checked)
+        assert len(entries) == len(RowKind) - 1
+        assert [entry.text() for entry in entries if entry.isChecked()] == checked
         user.choose(open_menu(), "Notes")
         assert chips.kinds == kinds
     user.click(errors)
@@ -67,15 +68,20 @@ def test_chips_without_rows_or_room_are_in_the_menu(qtbot: QtBot) -> None:
 
 
 def test_search_field_is_shown_while_it_is_needed(qtbot: QtBot, header: TimelineHeader) -> None:
-    search, changed, left = header.search, QSignalSpy(header.changed), QSignalSpy(header.left)
+    search = header.search
+    changed = QSignalSpy(header.changed)
+    left = QSignalSpy(header.left)
     assert not search.isVisible()
     user.click(header.search_button)
     user.press(header, "X, Return, Return")
-    assert (header.filter, changed.count(), left.count()) == (EventFilter(text="x"), 1, 2)
+    assert header.filter == EventFilter(text="x")
+    assert changed.count() == 1
+    assert left.count() == 2
     header.export.setFocus()
     assert search.isVisible()
     user.click(header.search_button)
-    assert (search.hasFocus(), search.selectedText()) == (True, "x")
+    assert search.hasFocus() is True
+    assert search.selectedText() == "x"
     assert parse_filter(search.placeholderText()) != EventFilter(), "the example is a valid filter"
     user.press(header, "Esc")
     qtbot.waitUntil(lambda: header.filter == EventFilter())
@@ -83,7 +89,8 @@ def test_search_field_is_shown_while_it_is_needed(qtbot: QtBot, header: Timeline
     header.export.setFocus()
     assert not search.isVisible()
     header.show_counts({}, (), "Cannot read.")
-    assert (header.message.isVisible(), header.message.text()) == (True, "Cannot read.")
+    assert header.message.isVisible() is True
+    assert header.message.text() == "Cannot read."
 
 
 def test_matches_are_counted_unless_the_filter_has_a_mistake(header: TimelineHeader) -> None:
@@ -112,17 +119,21 @@ def test_nodes_are_chosen_from_a_menu_or_completed(qtbot: QtBot, header: Timelin
     assert header.nodes.text() == "2 nodes"
     assert "node3" in header.nodes.toolTip()
     user.click(header.nodes)
-    assert (header.search.text(), button()) == ("x", ("All nodes", "", "Nodes"))
+    assert header.search.text() == "x"
+    assert button() == ("All nodes", "", "Nodes")
     user.click(header.nodes)
     user.choose(open_menu(), "node2")
-    assert (header.search.text(), button()[::2]) == ("node:node2 x", ("node2", "Show all nodes"))
+    assert header.search.text() == "node:node2 x"
+    assert button()[::2] == ("node2", "Show all nodes")
     qtbot.waitUntil(lambda: not header.findChildren(QMenu))
     popup = header.search.completer().popup()
     assert popup is not None
     user.fill(header.search, "no")
     for key in (Qt.Key.Key_Down, Qt.Key.Key_Return):
         QTest.keyClick(popup, key)
-    assert (header.search.text(), popup.isVisible(), popup.model().rowCount()) == ("node:", True, 3)
+    assert header.search.text() == "node:"
+    assert popup.isVisible() is True
+    assert popup.model().rowCount() == 3
     QTest.keyClicks(popup, "N")
     QTest.keyClick(popup, Qt.Key.Key_Down)
     QTest.keyClicks(popup, "0")
@@ -131,7 +142,8 @@ def test_nodes_are_chosen_from_a_menu_or_completed(qtbot: QtBot, header: Timelin
 
 def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: TimelineHeader) -> None:
     title = next(label for label in header.findChildren(QLabel) if label.text() == "Timeline")
-    assert (header.more_graphs.isVisible(), header.unseen_button.isVisible()) == (False, False)
+    assert header.more_graphs.isVisible() is False
+    assert header.unseen_button.isVisible() is False
     for width, has_more, has_title, text in (
         (700, False, False, ""),
         (900, False, True, ""),
@@ -140,7 +152,8 @@ def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: Timeli
     ):
         header.more_graphs.setVisible(has_more)
         header.resize(scaled(width), 100)
-        assert (title.isVisible(), header.search_button.text()) == (has_title, text)
+        assert title.isVisible() == has_title
+        assert header.search_button.text() == text
         assert ("Filter" in header.search_button.toolTip()) is (not text)
     before = {part: part.fontInfo().pixelSize() for part in (title, header.export)}
     header.resize(WIDE_PX, 100)
@@ -150,7 +163,8 @@ def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: Timeli
 def test_new_incidents_are_counted_on_a_button(header: TimelineHeader) -> None:
     button = header.unseen_button
     header.show_new_incidents(3)
-    assert (button.isVisible(), button.text()) == (True, "3 new")
+    assert button.isVisible() is True
+    assert button.text() == "3 new"
     assert "3 new incidents" in button.toolTip()
     header.show_new_incidents(0)
     assert not button.isVisible()

@@ -38,7 +38,9 @@ class PanelDriver:
     """A timeline that is refreshed only by the test, and a cluster that reports numbered errors."""
 
     def __init__(self, fake: FakeCluster) -> None:
-        self.fake, self.view, self.tasks = fake, view_of(fake), strict_tasks()
+        self.fake = fake
+        self.view = view_of(fake)
+        self.tasks = strict_tasks()
         self.length_s: int | None = None
         self.events: dict[int, int] = {}
         self.panel = TimelinePanel(self.view, self.tasks, lambda: self.length_s)
@@ -94,7 +96,8 @@ async def driver(qapp: QApplication, live: FakeCluster) -> AsyncIterator[PanelDr
 
 
 async def test_scrolling_from_a_time_loads_every_row_once_in_both_directions(driver: PanelDriver) -> None:
-    rows, last = driver.rows, 3 * STEP + 50
+    rows = driver.rows
+    last = 3 * STEP + 50
     await driver.errors(range(last + 1))
     driver.panel.scroll_to(time_of(last - 20))
     assert await driver.is_centred(last - 20)
@@ -115,7 +118,8 @@ async def test_scrolling_from_a_time_loads_every_row_once_in_both_directions(dri
         assert await driver.is_centred(top)
     assert driver.header.newer.isHidden()
     await driver.errors([last + 1])
-    assert (await driver.listed(), driver.header.newer.text()) == (down(last, 0), "1 newer")
+    assert await driver.listed() == down(last, 0)
+    assert driver.header.newer.text() == "1 newer"
     rows.scrollToTop()
     await until(driver.header.newer.isHidden)
     before = await driver.listed()
@@ -128,7 +132,8 @@ async def test_button_loads_older_rows_if_the_list_is_too_short_to_scroll(driver
     await driver.errors(range(STEP + 10))
     user.click(driver.rows.older)
     assert await driver.listed() == down(STEP + 9, 0)
-    assert (driver.rows.older.isVisible(), driver.header.newer.isVisible()) == (False, False)
+    assert driver.rows.older.isVisible() is False
+    assert driver.header.newer.isVisible() is False
 
 
 async def test_older_rows_stay_although_the_list_is_too_short_to_scroll(driver: PanelDriver) -> None:
@@ -182,7 +187,8 @@ async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDr
     driver.view.navigator.pause()
     for numbers, text in (([STEP], "1 newer"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ newer")):
         await driver.errors(numbers)
-        assert (await driver.listed(), driver.header.newer.text()) == (down(STEP - 1, 0), text)
+        assert await driver.listed() == down(STEP - 1, 0)
+        assert driver.header.newer.text() == text
     user.click(driver.header.newer)
     assert await driver.listed() == down(2 * STEP, STEP + 1)
     assert driver.rows.hasFocus()
@@ -193,13 +199,16 @@ async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: P
     select_event(driver.view, driver.events[0])
     await driver.tasks.wait()
     await driver.errors([1])
-    assert (await driver.listed(), driver.selected) == ([1, 0], [driver.events[0]])
+    assert await driver.listed() == [1, 0]
+    assert driver.selected == [driver.events[0]]
     driver.header.chips.choose(RowKind.ERRORS, RowKind.PERIODIC)
     await driver.errors([2])
-    assert (await driver.listed(), driver.selected) == ([1, 0], [driver.events[0]])
+    assert await driver.listed() == [1, 0]
+    assert driver.selected == [driver.events[0]]
     user.click(driver.header.newer)
     await driver.errors([3])
-    assert (await driver.listed(), driver.selected) == ([3, 2, 1, 0], [])
+    assert await driver.listed() == [3, 2, 1, 0]
+    assert driver.selected == []
 
 
 async def test_new_query_shows_the_pinned_time_or_the_selected_row_or_the_top(driver: PanelDriver) -> None:
@@ -246,9 +255,11 @@ async def test_chips_count_the_matches_and_totals_ignore_the_filter(driver: Pane
     await driver.errors(range(3))
     assert chips() == ["Errors 3", "Periodic 3"]
     driver.header.choose(EventFilter(text="absent"))
-    assert (chips(), driver.header.message.text()) == (["Errors …", "Periodic"], "Searching…")
+    assert chips() == ["Errors …", "Periodic"]
+    assert driver.header.message.text() == "Searching…"
     await driver.tasks.wait()
-    assert (chips(), driver.header.message.text()) == (["Errors 0", "Periodic"], "0 matches")
+    assert chips() == ["Errors 0", "Periodic"]
+    assert driver.header.message.text() == "0 matches"
     assert driver.panel.totals is not None
     assert driver.panel.totals[RowKind.ERRORS] == 3
     driver.header.clear()
@@ -256,16 +267,23 @@ async def test_chips_count_the_matches_and_totals_ignore_the_filter(driver: Pane
 
 
 async def test_other_cluster_empties_the_list_at_once_and_the_list_says_why(driver: PanelDriver) -> None:
-    panel, notice, changes = driver.panel, driver.rows.accessibleDescription, QSignalSpy(driver.panel.page_changed)
+    panel = driver.panel
+    notice = driver.rows.accessibleDescription
+    changes = QSignalSpy(driver.panel.page_changed)
     await driver.errors([0])
     show(driver.view, FakeCluster(name="Other").monitor)
-    assert (panel.model.lines, panel.totals, notice(), changes.count()) == ([], None, "Searching…", 2)
+    assert panel.model.lines == []
+    assert panel.totals is None
+    assert notice() == "Searching…"
+    assert changes.count() == 2
     await driver.tasks.wait()
     assert notice() == "Waiting for the first message."
     show(driver.view, driver.fake.monitor)
     show(driver.view, None)
     assert await driver.listed() == []
-    assert (notice(), panel.is_loading, panel.open_export()) == ("Not connected.", False, None)
+    assert notice() == "Not connected."
+    assert panel.is_loading is False
+    assert panel.open_export() is None
 
 
 @pytest.mark.slow
@@ -279,7 +297,8 @@ async def test_file_follows_the_chosen_length(recorded: FakeCluster, driver: Pan
     driver.length_s = 3
     driver.panel.show_query()
     select_event(driver.view, driver.events[201])
-    assert (await driver.listed(), driver.selected) == (down(204, 201), [driver.events[201]])
+    assert await driver.listed() == down(204, 201)
+    assert driver.selected == [driver.events[201]]
 
 
 @pytest.mark.slow
@@ -303,7 +322,9 @@ async def test_unreadable_journal_is_reported_and_leaves_the_rows_in_memory(
 
 @pytest.mark.slow
 async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver) -> None:
-    fake, panel, navigator = driver.fake, driver.panel, driver.view.navigator
+    fake = driver.fake
+    panel = driver.panel
+    navigator = driver.view.navigator
     for term, calm_s in ((4, 5), (6, 80), (8, 80)):
         fake.phase("node1", Phase.LIVE)
         go_on(fake, calm_s, term=term)
@@ -323,7 +344,9 @@ async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver
     await driver.tasks.wait()
     assert driver.selected == []
     driver.click_top()
-    assert (len(driver.selected), panel.is_loading, bool(navigator.incident)) == (1, False, True)
+    assert len(driver.selected) == 1
+    assert panel.is_loading is False
+    assert bool(navigator.incident) is True
     navigator.go_live()
     await driver.tasks.wait()
     assert driver.selected == []
@@ -351,7 +374,8 @@ async def test_previous_incident_is_not_that_of_the_selected_row(driver: PanelDr
 
 
 async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: PanelDriver) -> None:
-    view, header = driver.view, driver.header
+    view = driver.view
+    header = driver.header
     view.navigator.open_node("node1")
     user.fill(header.search, "node:node1 x")
     user.press(header, "Return")
@@ -360,7 +384,9 @@ async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: 
     view.navigator.pause()
     header.show_new_incidents(1)
     user.click(header.unseen_button)
-    assert (view.node, view.is_present, driver.panel.query) == (None, True, Query())
+    assert view.node is None
+    assert view.is_present is True
+    assert driver.panel.query == Query()
 
 
 async def test_menu_copies_the_row_and_clears_the_filter(driver: PanelDriver) -> None:

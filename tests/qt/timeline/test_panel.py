@@ -28,7 +28,8 @@ class WindowDriver:
     """A window, and what a user does with its timeline."""
 
     def __init__(self, window: MainWindow, fake: FakeCluster) -> None:
-        self.window, self.fake = window, fake
+        self.window = window
+        self.fake = fake
         self.panel = window.panels.timeline
         self.header, self.rows = self.panel.header, self.panel.rows
 
@@ -102,7 +103,8 @@ async def test_chip_lists_as_many_rows_as_it_counts(past: WindowDriver) -> None:
         assert chip.text() == f"{kind.capitalize()} {counts[kind]}"
         assert all(row.kind is kind for row in past.panel.page.rows)
         await past.chip(kind)
-    assert (counts[RowKind.ERRORS], counts[RowKind.FAULTS]) == (3, 1)
+    assert counts[RowKind.ERRORS] == 3
+    assert counts[RowKind.FAULTS] == 1
 
 
 @pytest.mark.slow
@@ -187,7 +189,8 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Window
     go_on(past.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))
     await past.errors(["disk full"])
     past.click("disk full")
-    side, rows = past.window.panels.side, [line.row for line in past.panel.model.lines]
+    side = past.window.panels.side
+    rows = [line.row for line in past.panel.model.lines]
     assert "During" in past.window.panels.inspector.text.plain_text
     for row in rows[1:]:
         user.press(past.rows, "Down")
@@ -201,7 +204,8 @@ async def test_arrows_step_through_all_rows_also_those_of_incidents(past: Window
 
 @pytest.mark.slow
 async def test_quick_step_over_an_incident_does_not_limit_the_rows_to_its_range(past: WindowDriver) -> None:
-    charts, navigator = past.window.panels.charts, past.window.view.navigator
+    charts = past.window.panels.charts
+    navigator = past.window.view.navigator
     navigator.open_incident(past.panel.incidents()[0], past.fake.now_ns - 1)
     assert charts.range.selected is not None
     past.window.view.navigator.open_page(None)
@@ -236,7 +240,9 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
     driver.rows.verticalScrollBar().setValue(20)
     before = driver.texts
     await driver.errors(faults(range(50, 87)))
-    assert (driver.texts, driver.header.newer.text(), driver.window.view.is_present) == (before, "37 newer", True)
+    assert driver.texts == before
+    assert driver.header.newer.text() == "37 newer"
+    assert driver.window.view.is_present is True
     user.click(driver.header.newer)
     await driver.settle()
     assert "fault 86." in driver.rows.indexAt(QPoint()).data()
@@ -254,20 +260,24 @@ async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(drive
     bar.setValue(bar.maximum())
     top = driver.rows.indexAt(QPoint()).data()
     await driver.settle()
-    assert (len(driver.texts), driver.rows.indexAt(QPoint()).data()) == (2 * STEP, top)
+    assert len(driver.texts) == 2 * STEP
+    assert driver.rows.indexAt(QPoint()).data() == top
 
 
 @pytest.mark.slow
 async def test_only_a_range_that_the_user_chose_limits_the_rows(driver: WindowDriver) -> None:
     await driver.errors(["old"])
-    old_s, chip = driver.fake.now_s, driver.header.chips.buttons[RowKind.ERRORS]
+    old_s = driver.fake.now_s
+    chip = driver.header.chips.buttons[RowKind.ERRORS]
     driver.fake.now_s += 1_000
     await driver.errors(["new"])
     await driver.chip(RowKind.ERRORS)
-    assert (len(driver.texts), chip.text()) == (2, "Errors 2")
+    assert len(driver.texts) == 2
+    assert chip.text() == "Errors 2"
     driver.window.panels.charts.range.follow(300)
     await driver.settle()
-    assert ([text.split()[-1] for text in driver.texts], chip.text()) == (["new"], "Errors 1")
+    assert [text.split()[-1] for text in driver.texts] == ["new"]
+    assert chip.text() == "Errors 1"
     driver.window.panels.charts.range.select(old_s - 5, old_s + 5)
     await until(lambda: [text.split()[-1] for text in driver.texts] == ["old"])
     assert driver.panel.query.filter.until_ns == pytest.approx((old_s + 5) * NS, abs=NS)
@@ -283,15 +293,18 @@ async def test_selected_node_filters_the_rows(driver: WindowDriver) -> None:
     assert driver.texts == ["node1 reported an error: one"]
     user.click(driver.header.nodes)
     await driver.settle()
-    assert (len(driver.texts), driver.window.view.node) == (2, None)
+    assert len(driver.texts) == 2
+    assert driver.window.view.node is None
 
 
 @pytest.mark.slow
 async def test_press_opens_what_was_on_screen_although_rows_arrived_while_it_waited(driver: WindowDriver) -> None:
     await driver.errors(faults(range(10)))
-    viewport, at = driver.rows.viewport(), QPointF(200, 40)
+    viewport = driver.rows.viewport()
+    at = QPointF(200, 40)
     viewport.grab()
-    seen, pressed_ms = driver.rows.indexAt(at.toPoint()).data(), time.monotonic_ns() // 1_000_000
+    seen = driver.rows.indexAt(at.toPoint()).data()
+    pressed_ms = time.monotonic_ns() // 1_000_000
     await until(lambda: time.monotonic_ns() // 1_000_000 > pressed_ms)
     await driver.errors(faults(range(10, 13)))
     viewport.grab()
@@ -310,7 +323,8 @@ async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: Wi
     driver.click("2 times", Qt.KeyboardModifier.ShiftModifier)
     user.press(driver.rows, "Ctrl+C")
     lines = QGuiApplication.clipboard().text().splitlines()
-    assert (len(lines), lines[-1][:19]) == (3, "2023-11-14 22:13:20")
+    assert len(lines) == 3
+    assert lines[-1][:19] == "2023-11-14 22:13:20"
     assert lines[-1].endswith("UTC+00:00  node2 reported an error: disk full")
     for title in ("Copy as JSON", "Not node2"):
         user.click(driver.rows.viewport(), QPoint(100, 5), user.RIGHT)
@@ -328,7 +342,9 @@ async def test_mistakes_in_the_filter_are_explained(driver: WindowDriver) -> Non
         user.fill(driver.header.search, text)
         # mypy cannot infer the type of a lambda with a default.
         await until(lambda reason=reason: reason in driver.header.message.accessibleName())  # type: ignore[misc]
-    assert (driver.texts, driver.panel.page.rows, driver.panel.is_loading) == ([], (), False)
+    assert driver.texts == []
+    assert driver.panel.page.rows == ()
+    assert driver.panel.is_loading is False
     driver.header.choose(EventFilter(text="absent"))
     await driver.settle()
     assert driver.rows.accessibleDescription() == "No rows match."
@@ -364,11 +380,9 @@ async def test_time_under_the_pointer_is_marked_in_the_graphs(driver: WindowDriv
 @pytest.mark.usefixtures("qapp")
 @pytest.mark.parametrize("points", [10, 16])
 def test_row_loses_its_grey_end_before_its_subject(points: int) -> None:
-    font, subject, rest = (
-        QFont(),
-        "node3 was partitioned.",
-        "Writes continued, but any failure would have stopped them.",
-    )
+    font = QFont()
+    subject = "node3 was partitioned."
+    rest = "Writes continued, but any failure would have stopped them."
     font.setPointSize(points)
     needed = QFontMetricsF(font).horizontalAdvance(subject)
     assert fitted(subject, rest, font, font, needed + 1) == (subject, "")

@@ -31,7 +31,8 @@ WIDTH = 600
 
 
 def row(second: int, **fields: Any) -> Row:
-    name, at_ns = f"row {second}", (START_S + second) * NS
+    name = f"row {second}"
+    at_ns = (START_S + second) * NS
     return replace(Row(key=name, at_ns=at_ns, kind=RowKind.OTHER, type="other", subject=name, event=second), **fields)
 
 
@@ -47,7 +48,9 @@ class ListDriver:
     """A list with room for five lines."""
 
     def __init__(self, view: ViewContext) -> None:
-        self.view, self.model, self.row_px = view, TimelineModel(view), measures_for(WIDTH).row
+        self.view = view
+        self.model = TimelineModel(view)
+        self.row_px = measures_for(WIDTH).row
         self.rows = RowList(view, self.model)
         self.opened: list[str] = []
         self.rows.opened.connect(lambda opened: self.opened.append(opened.key))
@@ -81,7 +84,8 @@ def driver(qtbot: QtBot, fake: FakeCluster) -> ListDriver:
 
 @pytest.mark.usefixtures("qapp")
 def test_lines_keep_their_identity_while_others_come_go_and_move(fake: FakeCluster) -> None:
-    model, chance = TimelineModel(view_of(fake)), random.Random(1)
+    model = TimelineModel(view_of(fake))
+    chance = random.Random(1)
     QAbstractItemModelTester(model, QAbstractItemModelTester.FailureReportingMode.Warning, model)
     kinds = (model.rowsInserted, model.rowsRemoved, model.rowsMoved, model.dataChanged)
     spies = [QSignalSpy(signal) for signal in kinds]
@@ -101,14 +105,18 @@ def test_lines_keep_their_identity_while_others_come_go_and_move(fake: FakeClust
 
 def test_heading_is_only_read_while_a_row_has_a_tip_and_can_be_selected(driver: ListDriver) -> None:
     driver.model.show([single(86_400, duration="2 s")])
-    heading, below, role = driver.model.index(0), driver.model.index(1), Qt.ItemDataRole
-    assert (heading.data(role.AccessibleTextRole), heading.data(role.ToolTipRole)) == ("15 Nov", None)
+    heading = driver.model.index(0)
+    below = driver.model.index(1)
+    role = Qt.ItemDataRole
+    assert heading.data(role.AccessibleTextRole) == "15 Nov"
+    assert heading.data(role.ToolTipRole) is None
     assert below.data(role.AccessibleTextRole) == "2023-11-15 22:13:20.000 UTC  row 86400  2 s"
     assert "22:13:20.000" in below.data(role.ToolTipRole)
     assert driver.rows.select(lambda _row: True)
     for line in (0, 3):
         user.click(driver.rows.viewport(), driver.at(line))
-    assert (driver.rows.selectedIndexes(), driver.opened) == ([below], [])
+    assert driver.rows.selectedIndexes() == [below]
+    assert driver.opened == []
 
 
 def test_keys_open_rows_and_fold_groups(driver: ListDriver) -> None:
@@ -131,7 +139,8 @@ def test_keys_open_rows_and_fold_groups(driver: ListDriver) -> None:
     driver.opened.clear()
     for second in (3, 2):
         assert driver.rows.select(partial(eq, row(second)))
-        assert (driver.rows.current, driver.model.rowCount()) == (row(second), 5)
+        assert driver.rows.current == row(second)
+        assert driver.model.rowCount() == 5
     driver.show([4, 1])
     assert driver.opened == []
 
@@ -145,7 +154,8 @@ def test_only_a_plain_click_opens_a_row(driver: ListDriver) -> None:
         (3, user.RIGHT, user.NO_MODIFIER, [3]),
     ):
         user.click(driver.rows.viewport(), driver.at(line), button, modifier)
-        assert ([found.event for found in driver.rows.selected_rows()], driver.opened) == (selected, ["row 2"])
+        assert [found.event for found in driver.rows.selected_rows()] == selected
+        assert driver.opened == ["row 2"]
 
 
 def test_rows_stay_in_view_when_the_list_changes_or_shrinks(driver: ListDriver) -> None:
@@ -186,11 +196,13 @@ def test_button_leads_to_the_rows_that_scrolling_cannot_reach(driver: ListDriver
         driver.show(range(count))
         rows.offer_older(has_older=has_older)
         assert rows.older.isVisible() is is_offered
-    assert (rows.older.y(), rows.older.height()) == (4 * driver.row_px, driver.row_px)
+    assert rows.older.y() == 4 * driver.row_px
+    assert rows.older.height() == driver.row_px
     assert rows.older.geometry().center().x() == pytest.approx(WIDTH / 2, abs=2)
     rows.resize(WIDTH, 8 * driver.row_px)
     rows.viewport().grab()
-    assert (rows.older.y(), rows.older.width()) == (7 * driver.row_px, rows.older.sizeHint().width())
+    assert rows.older.y() == 7 * driver.row_px
+    assert rows.older.width() == rows.older.sizeHint().width()
 
 
 def test_rows_that_differ_look_different(driver: ListDriver) -> None:

@@ -11,7 +11,8 @@ from tests.tools.gallery.access import unreachable
 
 
 def test_arrow_keys_reach_the_segments_that_tab_skips(qtbot: QtBot) -> None:
-    segments, chosen = Segments({"system": "System", "light": "Light", "dark": "Dark"}), list[str]()
+    segments = Segments({"system": "System", "light": "Light", "dark": "Dark"})
+    chosen = list[str]()
     qtbot.addWidget(segments)
     segments.chosen.connect(chosen.append)
     segments.show_value("system")

@@ -13,7 +13,8 @@ class LabelRow(QWidget):
 
     def __init__(self) -> None:
         super().__init__()
-        self.label, self.beside = make_label("12 s ago"), make_label("beside")
+        self.label = make_label("12 s ago")
+        self.beside = make_label("beside")
         self.row = QHBoxLayout(self)
         self.row.addWidget(self.label)
         self.row.addWidget(self.beside)

@@ -30,7 +30,8 @@ class RandomUser:
     """
 
     def __init__(self, window: MainWindow, seed: int, steps: Path) -> None:
-        self._window, self._random = window, random.Random(seed)
+        self._window = window
+        self._random = random.Random(seed)
         self._steps = steps
         self.note(f"seed {seed}")
 
@@ -102,7 +103,8 @@ class RandomUser:
         QTest.mouseDClick(self._window.windowHandle(), LEFT, NO_MODIFIER, at)
 
     async def _drag(self) -> None:
-        handle, way = self._window.windowHandle(), QPoint(self._random.randint(-150, 150), self._random.randint(-9, 9))
+        handle = self._window.windowHandle()
+        way = QPoint(self._random.randint(-150, 150), self._random.randint(-9, 9))
         at = self._point_at(f"drag by 3 × {way.x()} from", *self._plots_and_rows())
         QTest.mousePress(handle, LEFT, NO_MODIFIER, at)
         for _step in range(3):

@@ -38,11 +38,14 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
     assert window.pages.currentWidget() is page
     assert not window.panels.header.isVisible()
     bank, etcd, prod = (card.summary for card in page.cards.values())
-    assert (bank.name, bank.level) == ("bank", Health.DEGRADED)
+    assert bank.name == "bank"
+    assert bank.level == Health.DEGRADED
     assert "is down" in bank.headline.text
     assert sum(card.is_lost for card in bank.nodes) == 1
-    assert (etcd.name, etcd.level) == ("shop-etcd", Health.UNKNOWN)
-    assert (prod.name, prod.headline.text) == ("shop-prod", "Healthy")
+    assert etcd.name == "shop-etcd"
+    assert etcd.level == Health.UNKNOWN
+    assert prod.name == "shop-prod"
+    assert prod.headline.text == "Healthy"
 
 
 @pytest.mark.slow
@@ -75,7 +78,8 @@ async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
     assert window.windowTitle().startswith("bank")
     monitor = bank.monitor
     assert monitor is not None
-    assert (window.view.incident, window.panels.why.isVisible()) == (monitor.state.open_incidents[0], True)
+    assert window.view.incident == monitor.state.open_incidents[0]
+    assert window.panels.why.isVisible() is True
     await monitor.close_recording()
 
 
@@ -109,7 +113,8 @@ async def test_production_label_is_filled_on_a_card(
 
 @pytest.mark.slow
 async def test_dead_cluster_is_amber_and_one_gateway_is_calm(window: MainWindow, host: FakeHost) -> None:
-    dead, single = FakeCluster(), FakeCluster()
+    dead = FakeCluster()
+    single = FakeCluster()
     dead.go_live()
     for node in ("node1", "node2", "node3"):
         dead.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1)
@@ -144,4 +149,5 @@ async def test_card_of_a_paused_cluster_shows_the_present_and_leads_to_it(
     card = window.all_clusters.cards[host.opened[0]]
     assert any(label.text().endswith("node2 reported an error: disk full.") for label in card.findChildren(QLabel))
     click(card)
-    assert (window.panels.isVisible(), window.view.is_present) == (True, True)
+    assert window.panels.isVisible() is True
+    assert window.view.is_present is True

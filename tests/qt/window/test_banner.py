@@ -78,7 +78,8 @@ def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBo
 def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.fake.phase(GATEWAYS["node-1"], Phase.REJECTED, Cause.BAD_CREDENTIALS)
     banner = banner_of(qtbot, cluster.fake)
-    assert (banner.sign_in.isHidden(), banner.reconnect.isHidden()) == (False, True)
+    assert banner.sign_in.isHidden() is False
+    assert banner.reconnect.isHidden() is True
     assert "sign in again" in banner.text.lower()
 
 

@@ -40,7 +40,8 @@ async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
     assert demo.faults == [{"fault": "partition", "nodes": ["node3"]}]
     live.now_s += 9
     panel.refresh()
-    assert (button.text(), button.accessibleName()) == ("Partition: on, 9\xa0s", "Partition, on")
+    assert button.text() == "Partition: on, 9\xa0s"
+    assert button.accessibleName() == "Partition, on"
     click(panel.nodes["node1"])
     assert not is_on(button)
 
@@ -102,11 +103,13 @@ async def test_faults_of_this_demo_are_remembered(
     await until(lambda: is_on(panel.buttons["slow"]))
     show(view, FakeCluster().monitor)
     show(view, live.monitor, demo)
-    assert (panel.buttons["speed"].text(), is_on(panel.buttons["slow"])) == ("Speed: 5×", True)
+    assert panel.buttons["speed"].text() == "Speed: 5×"
+    assert is_on(panel.buttons["slow"]) is True
     other = FakeDemo()
     other.url = "http://127.0.0.1:4343"
     show(view, FakeCluster().monitor, other)
-    assert (panel.buttons["speed"].text(), is_on(panel.buttons["slow"])) == ("Speed: 1×", False)
+    assert panel.buttons["speed"].text() == "Speed: 1×"
+    assert is_on(panel.buttons["slow"]) is False
 
 
 async def test_address_and_password_can_be_copied(panel: DemoPanel) -> None:

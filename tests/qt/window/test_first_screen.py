@@ -59,7 +59,8 @@ def texts(card: QAbstractButton) -> list[str]:
 
 
 def cluster_of(count: int, commit: int) -> FakeCluster:
-    fake, nodes = FakeCluster(), [f"node{number}" for number in range(1, count + 1)]
+    fake = FakeCluster()
+    nodes = [f"node{number}" for number in range(1, count + 1)]
     for node in nodes:
         status = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 4, "leader": "node1"}
         peers = [other for other in nodes if other != node]
@@ -106,7 +107,8 @@ async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window:
     window.resize(1_280, 800)
     show(window.view, cluster_of(3, 482).monitor)
     settle(window)
-    card, charts = window.panels.nodes.cards["node1"], window.panels.charts
+    card = window.panels.nodes.cards["node1"]
+    charts = window.panels.charts
     assert " ".join(texts(card)) == "node1 Leader Term 4 Commit 482 Applied 481 Lag 1 Uptime — Last snapshot —"
     before = charts.mapTo(window, QPoint()), charts.drawn[0].area
     assert before[1].height() >= 180
@@ -116,7 +118,8 @@ async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window:
     user.click(card)
     settle(window)
     assert charts.drawn[0].area.width() >= 500
-    assert ("Commit" in texts(card), "Last snapshot" in texts(card)) == (True, False)
+    assert ("Commit" in texts(card)) is True
+    assert ("Last snapshot" in texts(card)) is False
 
 
 @pytest.mark.slow
@@ -158,11 +161,14 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
 ) -> None:
     await record_days(tmp_path / "night", 1_700_000_000, 90, lambda _second: mood)
     replay, _warning = await Opener(tmp_path).open(tmp_path / "night", 0)
-    navigator, header, charts = window.view.navigator, window.panels.header, window.panels.charts
+    navigator = window.view.navigator
+    header = window.panels.header
+    charts = window.panels.charts
     charts.range.follow(30)
     navigator.open_file(replay)
     await until(lambda: "Latency peaked at" in header.headline.sentence)
-    assert (" ".join(header.headline.text.split()), charts.range.is_whole) == (headline, True)
+    assert " ".join(header.headline.text.split()) == headline
+    assert charts.range.is_whole is True
     summary = header.headline
     assert summary.text not in summary.sentence
     charts.choose_latency("append_entries", "min")
@@ -171,7 +177,8 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     user.click(charts, drawn(charts).drawn[0].area.center().toPoint())
     await arrived(window)
     assert 400 <= (window.view.state.nodes["node1"].commit_index or 0) <= 550
-    assert ("Latency peaked" in header.headline.sentence, charts.range.is_whole) == (False, True)
+    assert ("Latency peaked" in header.headline.sentence) is False
+    assert charts.range.is_whole is True
     user.press(window, "Esc")
     await until(lambda: "Latency peaked at" in header.headline.sentence)
 

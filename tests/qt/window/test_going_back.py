@@ -40,32 +40,39 @@ def click_row(window: MainWindow, text: str) -> None:
 
 @pytest.mark.slow
 async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, recorded: FakeCluster) -> None:
-    panels, header = window.panels, window.panels.timeline.header
+    panels = window.panels
+    header = window.panels.timeline.header
     user.press(window, "Ctrl+F")
     user.fill(header.search, "-type:error\r")
     panels.charts.range.select(START_S, recorded.now_s)
     panels.charts.enlarge("latency")
     user.click(panels.nodes.cards["node2"])
     await loaded(window)
-    assert (panels.timeline.query.filter.nodes, header.nodes.text()) == (frozenset({"node2"}), "node2")
+    assert panels.timeline.query.filter.nodes == frozenset({"node2"})
+    assert header.nodes.text() == "node2"
     click_row(window, "snapshot")
     user.press(window, "Esc")
     assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
-    assert (header.search.text(), panels.timeline.query) == ("-type:error", Query(filter=header.filter))
-    assert (len(drawn(panels.charts).drawn), panels.side.isVisible(), panels.timeline.rows.current) == (2, False, None)
+    assert header.search.text() == "-type:error"
+    assert panels.timeline.query == Query(filter=header.filter)
+    assert len(drawn(panels.charts).drawn) == 2
+    assert panels.side.isVisible() is False
+    assert panels.timeline.rows.current is None
 
 
 @pytest.mark.slow
 async def test_double_click_ends_the_range_of_the_timeline_beside_an_incident(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
-    charts, (incident,) = window.panels.charts, recorded.monitor.state.open_incidents
+    charts = window.panels.charts
+    (incident,) = recorded.monitor.state.open_incidents
     charts.range.select(START_S, recorded.now_s)
     before = window.panels.timeline.query
     window.view.navigator.open_incident(incident, incident.worst_ns)
     assert window.panels.timeline.query == before != Query()
     user.double_click(charts, place(charts, incident.worst_ns / NS, 120))
-    assert (window.panels.timeline.query, window.view.is_present) == (Query(), True)
+    assert window.panels.timeline.query == Query()
+    assert window.view.is_present is True
 
 
 @pytest.mark.slow

@@ -76,12 +76,14 @@ async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
 
 
 async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWindow, past: SimulatedFake) -> None:
-    panels, description = window.panels, window.view.description
+    panels = window.panels
+    description = window.view.description
     assert description is not None
     header, since_ns, until_ns = panels.header, *description.span_ns
     assert "was partitioned" in header.headline.text
     assert panels.nodes.isVisible()
-    assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
+    assert header.live.text() == "Now: Healthy"
+    assert header.pause.text() == "Go live"
     # The incident's length is added on both sides, but not before the recording begins.
     length_ns = until_ns - since_ns
     first_ns = max(START_S * NS, since_ns - length_ns)
@@ -101,18 +103,24 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
     assert window.view.source is past.fake.monitor
-    assert (window.view.incident, window.view.is_present, panels.side.isVisible()) == (None, True, False)
-    assert (panels.charts.shown.keys, panels.charts.range.selected) == (["lag"], None)
+    assert window.view.incident is None
+    assert window.view.is_present is True
+    assert panels.side.isVisible() is False
+    assert panels.charts.shown.keys == ["lag"]
+    assert panels.charts.range.selected is None
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window: MainWindow) -> None:
-    incident, at_ns = window.view.incident, window.view.navigator.selected_ns
+    incident = window.view.incident
+    at_ns = window.view.navigator.selected_ns
     click(window.panels.side.close_)
-    assert (window.view.navigator.selected_ns, window.panels.side.isVisible()) == (at_ns, False)
+    assert window.view.navigator.selected_ns == at_ns
+    assert window.panels.side.isVisible() is False
     choose_action(window.commands["verdict.why"])
-    assert (window.view.incident, window.panels.side.is_open("why")) == (incident, True)
+    assert window.view.incident == incident
+    assert window.panels.side.is_open("why") is True
 
 
 @pytest.mark.slow
@@ -135,9 +143,12 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     show(window.view, made.fake.monitor)
     window.view.navigator.pause()
     window.view.navigator.open_incident(incident)
-    view, panels = window.view, window.panels
-    assert (view.is_present, panels.side.is_open("why")) == (True, True)
-    assert (panels.charts.range.selected, close_title(window)) == (None, "Close the incident")
+    view = window.view
+    panels = window.panels
+    assert view.is_present is True
+    assert panels.side.is_open("why") is True
+    assert panels.charts.range.selected is None
+    assert close_title(window) == "Close the incident"
     assert panels.side.title.text() == view.health.headline
     await heal(made)
     window.pacer.refresh()
@@ -147,15 +158,18 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert view.description is None
 
     window.view.navigator.open_incident(incident)
-    assert (panels.header.headline.text, panels.header.pause.text()) == ("Nothing was recorded", "Go live")
+    assert panels.header.headline.text == "Nothing was recorded"
+    assert panels.header.pause.text() == "Go live"
     assert "was partitioned" in panels.why.text.plain_text
     click(panels.header.pause)
-    assert (view.is_present, view.description) == (True, None)
+    assert view.is_present is True
+    assert view.description is None
 
 
 @pytest.mark.slow
 async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: MainWindow, tmp_path: Path) -> None:
-    path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
+    path = tmp_path / "demo.journal"
+    later_s = START_S + 6 * 3_600 + 200
     made, incident = await cut_off(path)
     await made.fault(Heal())
     await made.run(25)
@@ -181,7 +195,8 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     replay = await open_replay(tmp_path / "other.journal", made.fake.monitor.config)
     window.view.navigator.open_file(replay)
     await visit(window, incident)
-    header, fake = window.panels.header, window.view.description
+    header = window.panels.header
+    fake = window.view.description
     assert (header.pause.text(), header.live.isVisible()) == ("Show all", False), "the live cluster is another one"
     assert "was partitioned" in header.headline.text
     assert fake is not None
@@ -189,7 +204,8 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert close_title(window) == "Close the recording"
     assert fake.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
     press(window, "Esc")
-    assert (window.view.source, window.view.description) == (replay, None)
+    assert window.view.source == replay
+    assert window.view.description is None
 
 
 @pytest.mark.slow
@@ -198,7 +214,8 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     before = window.view.live
     assert before is not None
     show(window.view, live.monitor)
-    assert (window.view.description, window.panels.side.isVisible()) == (None, False)
+    assert window.view.description is None
+    assert window.panels.side.isVisible() is False
     await before.close_recording()
 
 
@@ -209,7 +226,8 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
     await past.fault(Stop(past.leader))
     await past.run(20)
     await until(lambda: len(timeline.incidents()) == 2)
-    assert (timeline.header.newer.isVisible(), window.view.is_present) == (True, False)
+    assert timeline.header.newer.isVisible() is True
+    assert window.view.is_present is False
 
 
 @pytest.mark.slow
@@ -239,7 +257,8 @@ async def test_alert_about_a_fault_that_has_just_ended_leaves_the_page_for_its_w
     (ended,) = made.fake.monitor.state.open_incidents
     press(window, "Ctrl+Shift+A")
     window.view.navigator.open_incident(incident)
-    assert (window.view.is_covered, window.view.now_ns) == (False, ended.worst_ns)
+    assert window.view.is_covered is False
+    assert window.view.now_ns == ended.worst_ns
 
 
 @pytest.mark.slow
@@ -250,10 +269,12 @@ async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(win
     press(window, "+, Shift+Left")
     window.view.navigator.open_incident(incident)
     assert window.panels.charts.range.selected is None
-    others, updates = QSignalSpy(window.view.incident_changed), QSignalSpy(window.view.description_changed)
+    others = QSignalSpy(window.view.incident_changed)
+    updates = QSignalSpy(window.view.description_changed)
     await made.run(5)
     window.pacer.refresh()
-    assert (others.count(), updates.count() > 0) == (0, True)
+    assert others.count() == 0
+    assert (updates.count() > 0) is True
 
 
 @pytest.mark.slow
@@ -261,7 +282,8 @@ async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWi
     _made, incident = await cut_off(None)
     show(window.view, recorded.monitor)
     await visit(window, incident)
-    assert (window.view.incident, window.view.now_ns) == (incident, incident.worst_ns)
+    assert window.view.incident == incident
+    assert window.view.now_ns == incident.worst_ns
 
 
 @pytest.mark.slow
@@ -282,7 +304,8 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
 async def test_side_panel_offers_the_graphs_of_an_incident_and_a_click_adds_one(window: MainWindow) -> None:
     made, _incident = await cut_off(None)
     show(window.view, made.fake.monitor)
-    charts, text = drawn(window.panels.charts), window.panels.why.text
+    charts = drawn(window.panels.charts)
+    text = window.panels.why.text
     choose_action(window.commands["verdict.why"])
     assert charts.shown.keys == ["latency", "commit_rate"]
     assert "graph:commit_rate" not in links(text)
@@ -300,8 +323,11 @@ async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWi
     assert not charts.drawn[0].style.markers
     choose_action(window.commands["verdict.why"])
     QApplication.sendPostedEvents()
-    style, plot_y, lane_y = charts.drawn[0].style, round(charts.drawn[0].area.center().y()), charts.lanes_px - 5
-    (bar,), (band,) = style.faults, [band for band in style.bands if band.outage]
+    style = charts.drawn[0].style
+    plot_y = round(charts.drawn[0].area.center().y())
+    lane_y = charts.lanes_px - 5
+    (bar,) = style.faults
+    (band,) = [band for band in style.bands if band.outage]
     assert style.markers
     for at_ns, y, words in (
         (made.fake.now_ns - NS, lane_y, "is partitioned"),
@@ -331,18 +357,22 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
     show(window.view, recorded.monitor)
-    (lost,), (incident,) = events_of(await written(recorded), "leader_lost"), recorded.monitor.state.open_incidents
+    (lost,) = events_of(await written(recorded), "leader_lost")
+    (incident,) = recorded.monitor.state.open_incidents
     card = window.panels.nodes.cards["node2"]
     await click_event(window, lost)
     click(card)
     window.view.navigator.open_incident(incident, incident.worst_ns)
-    assert (window.panels.why.isVisible(), card.isChecked(), window.view.viewpoint.row) == (True, False, None)
+    assert window.panels.why.isVisible() is True
+    assert card.isChecked() is False
+    assert window.view.viewpoint.row is None
 
 
 @pytest.mark.slow
 async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, live: FakeCluster) -> None:
     show(window.view, live.monitor)
-    title, text = window.panels.side.title, window.panels.why.text
+    title = window.panels.side.title
+    text = window.panels.why.text
     choose_action(window.commands["verdict.why"])
     await loaded(window)
     assert title.text() == "Why the cluster is healthy"
@@ -350,11 +380,13 @@ async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, 
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT)
     live.wait(42)
     await loaded(window)
-    assert (title.text(), "What to do" in text.plain_text) == ("Why the health is unknown", True)
+    assert title.text() == "Why the health is unknown"
+    assert ("What to do" in text.plain_text) is True
     click(window.panels.header.pause)
     assert close_title(window) == "Close the selected time"
     await loaded(window)
-    assert (title.text(), "What to do" in text.plain_text) == ("Why the health was unknown", False)
+    assert title.text() == "Why the health was unknown"
+    assert ("What to do" in text.plain_text) is False
     window.view.navigator.select_time(START_S * NS)
     await loaded(window)
     assert title.text() == "Nothing was recorded"
@@ -366,7 +398,8 @@ async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
 ) -> None:
     go_on(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
-    (first,), text = live.monitor.state.open_incidents, window.panels.why.text
+    (first,) = live.monitor.state.open_incidents
+    text = window.panels.why.text
     window.view.navigator.open_incident(first)
     await loaded(window)
     go_on(live, 120)

@@ -88,7 +88,8 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     window = hidden_window
     show(window.view, live.monitor)
     window.show()
-    graphs, splitter = window.panels.charts.parentWidget(), window.panels.timeline.parentWidget()
+    graphs = window.panels.charts.parentWidget()
+    splitter = window.panels.timeline.parentWidget()
     timeline = splitter and splitter.parentWidget()
     assert graphs is not None
     assert timeline is not None
@@ -104,7 +105,8 @@ async def test_lane_per_node_follows_the_height_until_the_user_chooses(
     watching: MainWindow, height: int, counts: list[int]
 ) -> None:
     watching.resize(1_280, height)
-    charts, action = watching.panels.charts, watching.commands["graphs.lanes"]
+    charts = watching.panels.charts
+    action = watching.commands["graphs.lanes"]
     for count in counts:
         QApplication.sendPostedEvents()
         assert len(drawn(charts).node_lanes) == count
@@ -158,7 +160,8 @@ async def test_long_notice_in_a_small_window_cuts_no_graph(watching: MainWindow)
     [(OTHER_GRAPH_PX, MIN_ROWS), (OTHER_GRAPH_PX, GOOD_ROWS), (MIN_GRAPH_PX, 8), (400, WANTED_ROWS)],
 )
 def test_more_height_goes_to_timeline_and_graphs_in_turn(second_px: int, rows: int) -> None:
-    measures, plot_px = measures_for(1_280), (FIRST_GRAPH_PX + second_px) // 2
+    measures = measures_for(1_280)
+    plot_px = (FIRST_GRAPH_PX + second_px) // 2
     chips_px = measures.row + 6
     assert share_height(graphs_px(2, plot_px) + chips_px + rows * measures.row, 2, measures) == (2, plot_px)
 

@@ -75,7 +75,8 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
     click(window.start_page.saved_clusters[0])
     dialog = await opened(window, ConnectDialog)
-    assert (dialog.form.address.text(), dialog.form.username.text()) == ("https://gw.example.com", "ops")
+    assert dialog.form.address.text() == "https://gw.example.com"
+    assert dialog.form.username.text() == "ops"
     dialog.form.password.setText("pw")
     dialog.accept()
     await until(lambda: len(host.configs) == 1)
@@ -112,7 +113,8 @@ async def test_saved_password_is_used_without_asking(window: MainWindow, host: F
     report_saved_clusters(host)
     click(window.start_page.saved_clusters[0])
     await until(lambda: len(host.configs) == 1)
-    assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
+    assert host.configs[0].name == "prod"
+    assert host.configs[0].credentials.password == "kept"
 
 
 @pytest.mark.slow
@@ -126,10 +128,12 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     dialog.accept()
     await until(window.start_page.demo.isEnabled)
     assert host.configs == []
-    assert (await host.secrets.get("p1", "password"), await host.secrets.get("p1", "token")) == (None, "abc")
+    assert await host.secrets.get("p1", "password") is None
+    assert await host.secrets.get("p1", "token") == "abc"
     click(window.start_page.saved_clusters[0])
     await until(lambda: len(host.configs) == 1)
-    assert (host.configs[0].credentials.token, host.configs[0].credentials.has_login) == ("abc", False)
+    assert host.configs[0].credentials.token == "abc"
+    assert host.configs[0].credentials.has_login is False
 
 
 async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWindow, host: FakeHost) -> None:
@@ -152,7 +156,9 @@ async def test_a_link_fills_in_the_address_and_does_not_connect(window: MainWind
     window.follow_link("helios://gw1.example:8443")
     dialog = await opened(window, ConnectDialog)
     assert dialog.form.address.text() == "gw1.example:8443"
-    assert (dialog.form.username.text(), dialog.form.password.text(), dialog.form.token.text()) == ("", "", "")
+    assert dialog.form.username.text() == ""
+    assert dialog.form.password.text() == ""
+    assert dialog.form.token.text() == ""
     assert dialog.reason.isVisible()
     assert "link" in dialog.reason.text()
     dialog.reject()
@@ -182,7 +188,8 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
     await until(watching.panels.banner.isVisible)
     click(watching.panels.banner.sign_in)
     dialog = await opened(watching, ConnectDialog)
-    assert (dialog.form.address.text(), dialog.form.username.text()) == ("http://127.0.0.1:8080", "admin")
+    assert dialog.form.address.text() == "http://127.0.0.1:8080"
+    assert dialog.form.username.text() == "admin"
     assert dialog.form.password.text() == ""
     dialog.reject()
 
@@ -277,7 +284,8 @@ def stop_all(live: FakeCluster) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
 async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: FakeCluster, held: str) -> None:
-    panels, timeline = watching.panels, watching.panels.timeline
+    panels = watching.panels
+    timeline = watching.panels.timeline
     for number in range(40):
         live.now_s += 0.1
         live.frame("node1", "peer_change", {"event_type": "updated", "peer_id": f"peer{number}"})
@@ -287,16 +295,19 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     rows = timeline.rows
     turn_wheel(stack(panels.charts).viewport() if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
     panels.charts.refresh()
-    first, axis = rows.indexAt(QPoint()).data(), panels.charts.visible_ns()
+    first = rows.indexAt(QPoint()).data()
+    axis = panels.charts.visible_ns()
 
     stop_all(live)
     await loaded(watching)
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
     assert all(card.card.is_lost for card in panels.nodes.cards.values())
     if held == "graphs":
-        assert (panels.charts.visible_ns(), panels.header.pause.text()) == (axis, "Reset zoom")
+        assert panels.charts.visible_ns() == axis
+        assert panels.header.pause.text() == "Reset zoom"
         click(panels.header.pause)
-        assert (panels.charts.range.selected, panels.header.pause.text()) == (None, "Pause")
+        assert panels.charts.range.selected is None
+        assert panels.header.pause.text() == "Pause"
     else:
         assert rows.indexAt(QPoint()).data() == first
     if held == "timeline":
@@ -571,8 +582,10 @@ async def test_without_a_keyring_only_the_password_is_asked_for(window: MainWind
     report_saved_clusters(host)
     click(window.start_page.saved_clusters[0])
     dialog = await opened(window, QuestionDialog)
-    assert (dialog.text.text(), host.configs) == ("Password for ops:", [])
+    assert dialog.text.text() == "Password for ops:"
+    assert host.configs == []
     fill(dialog.secret, "pw")
     click(dialog.accept_button)
     await until(lambda: len(host.configs) == 1)
-    assert (host.configs[0].credentials.username, host.configs[0].credentials.password) == ("ops", "pw")
+    assert host.configs[0].credentials.username == "ops"
+    assert host.configs[0].credentials.password == "pw"

@@ -10,16 +10,21 @@ from tests.support.fakes import FakeCluster, show
 
 @pytest.mark.slow
 async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: FakeCluster) -> None:
-    panels, other = watching.panels, FakeCluster("http://127.0.0.1:9090", name="Other")
+    panels = watching.panels
+    other = FakeCluster("http://127.0.0.1:9090", name="Other")
     other.go_live()
     watching.view.navigator.open_node("node2")
     panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))
     panels.charts.range.select(live.now_s - 10, live.now_s)
     show(watching.view, live.monitor)
-    assert (watching.view.node, panels.timeline.header.filter.nodes) == ("node2", frozenset({"node2"}))
+    assert watching.view.node == "node2"
+    assert panels.timeline.header.filter.nodes == frozenset({"node2"})
     show(watching.view, other.monitor)
-    assert (watching.view.node, panels.side.isHidden(), panels.charts.range.selected) == (None, True, None)
-    assert (panels.timeline.header.filter, panels.timeline.header.search.text()) == (EventFilter(), "")
+    assert watching.view.node is None
+    assert panels.side.isHidden() is True
+    assert panels.charts.range.selected is None
+    assert panels.timeline.header.filter == EventFilter()
+    assert panels.timeline.header.search.text() == ""
 
 
 async def test_palette_finds_the_words_of_the_guide(watching: MainWindow) -> None:

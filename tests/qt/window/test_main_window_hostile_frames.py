@@ -51,7 +51,8 @@ async def test_hostile_messages_do_not_break_any_panel(
     window.resize(1500, 1000)
     window.show()
     show(window.view, fake.monitor)
-    graphs, timeline = window.panels.charts, window.panels.timeline
+    graphs = window.panels.charts
+    timeline = window.panels.timeline
     timeline.header.chips.choose(*RowKind)
     for step in range(30):
         fake.now_s += 1

@@ -50,7 +50,8 @@ def as_markup(window: QWidget) -> Iterator[str]:
 async def test_no_name_is_taken_for_markup(fake: FakeCluster, window: MainWindow) -> None:
     show(window.view, fake.monitor)
     report_all(fake)
-    graphs, timeline = window.panels.charts, window.panels.timeline
+    graphs = window.panels.charts
+    timeline = window.panels.timeline
     timeline.header.chips.choose(*RowKind)
     await loaded(window)
     graphs.selection.show(list(graphs.selection.titles))

@@ -70,7 +70,8 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
     dialog.path.setText(str(target))
     dialog.start()
     await until(lambda: not dialog.is_writing)
-    written, expected = read_page(target.read_text(encoding="utf-8")), report(path)
+    written = read_page(target.read_text(encoding="utf-8"))
+    expected = report(path)
     assert written.one("h1").text == expected.one("h1").text != "No data"
     assert written.one("footer").text == expected.one("footer").text
 

@@ -18,7 +18,8 @@ from tests.support.window import main_window
 async def test_window_is_as_it_was_after_any_sequence_of_steps(
     seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, live: FakeCluster
 ) -> None:
-    rng, expected = random.Random(seed), None
+    rng = random.Random(seed)
+    expected = None
     steps: list[Callable[[MainWindow], object]] = [
         lambda window: (
             None if window.isFullScreen() else window.resize(rng.randrange(640, 1_200), rng.randrange(480, 700))

@@ -33,7 +33,9 @@ ACTIONS_PER_ROUND: Final = 25
 
 async def appearance(window: MainWindow) -> dict[str, object]:
     """Return what the window shows, once it has loaded it."""
-    panels, charts, timeline = window.panels, window.panels.charts, window.panels.timeline
+    panels = window.panels
+    charts = window.panels.charts
+    timeline = window.panels.timeline
     await loaded(window)
     await until(lambda: charts._loader.first_ns)
     charts.redraw()  # a calm cluster is drawn only every few seconds
@@ -78,7 +80,8 @@ async def test_going_live_undoes_any_order_of_clicks(
     qapp: QApplication, window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, run: int
 ) -> None:
     seed = random.SystemRandom().randrange(2**32) if IS_FUZZING else run
-    dice, person = random.Random(seed), RandomUser(window, seed, tmp_path / "steps.txt")
+    dice = random.Random(seed)
+    person = RandomUser(window, seed, tmp_path / "steps.txt")
     cluster = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
     await cluster.run(15)
     window.view.navigator.show(opened := host.open(cluster.fake))

@@ -69,7 +69,8 @@ async def lose_leader(window: MainWindow, fake: FakeCluster) -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("minute")
 async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_it_loads(window: MainWindow) -> None:
-    panels, height = window.panels, window.panels.nodes.height()
+    panels = window.panels
+    height = window.panels.nodes.height()
     click_time(window, START_S + 20)
     assert seen(window) == ("Healthy", "Leader", "760")
     dimming = [part.findChildren(QGraphicsOpacityEffect)[0] for part in (panels.header.heading, panels.nodes)]
@@ -85,11 +86,13 @@ async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_
     click(panels.nodes.cards["node1"])
     assert "720" in panels.node.text.plain_text
     click_time(window, START_S + 40)
-    assert (seen(window)[2], "720" in panels.node.text.plain_text) == ("720", True)
+    assert seen(window)[2] == "720"
+    assert ("720" in panels.node.text.plain_text) is True
     await arrived(window)
     assert "740" in panels.node.text.plain_text
     press(window, "Esc")
-    assert (seen(window), panels.side.isVisible()) == (("Healthy", "Leader", "760"), False)
+    assert seen(window) == ("Healthy", "Leader", "760")
+    assert panels.side.isVisible() is False
 
 
 @pytest.mark.slow
@@ -115,7 +118,8 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
         click_time(window, START_S + second)
     may_end.set()
     await arrived(window)
-    assert (shown, len(threads)) == ([30], 2)
+    assert shown == [30]
+    assert len(threads) == 2
 
     may_end.clear()
     click_time(window, START_S + 10)
@@ -123,7 +127,8 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
     click(window.panels.header.pause)
     may_end.set()
     await window.view.navigator._tasks.wait()
-    assert (shown, window.view.is_present) == ([30], True)
+    assert shown == [30]
+    assert window.view.is_present is True
 
 
 @pytest.mark.slow
@@ -159,19 +164,23 @@ async def test_legend_names_its_time_in_a_zoomed_range(window: MainWindow) -> No
 async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
     window: MainWindow, minute: FakeCluster
 ) -> None:
-    header, timeline = window.panels.header, window.panels.timeline
+    header = window.panels.header
+    timeline = window.panels.timeline
     click_time(window, START_S + 20)
     await arrived(window)
     visible_ns = drawn(window.panels.charts).visible_ns()
     assert header.live.text() == "Now: Healthy"
     await lose_leader(window, minute)
-    assert (header.live.text(), header.live.property("health")) == ("Now: node1 is not responding", "degraded")
-    assert (seen(window)[0], drawn(window.panels.charts).visible_ns()) == ("The cluster was healthy", visible_ns)
+    assert header.live.text() == "Now: node1 is not responding"
+    assert header.live.property("health") == "degraded"
+    assert seen(window)[0] == "The cluster was healthy"
+    assert drawn(window.panels.charts).visible_ns() == visible_ns
     click(timeline.header.newer)
     await loaded(window)
     number = next(number for number, line in enumerate(timeline.model.lines) if line.row.fault)
     click_row(timeline.rows, timeline.model.index(number))
-    assert (window.view.is_present, window.panels.why.isVisible()) == (True, True)
+    assert window.view.is_present is True
+    assert window.panels.why.isVisible() is True
 
 
 @pytest.mark.slow
@@ -193,7 +202,8 @@ async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: F
         go_on(minute, 1)
         minute.frame("node2", "error", {"error": "disk full"})
     await loaded(window)
-    rows, model = window.panels.timeline.rows, window.panels.timeline.model
+    rows = window.panels.timeline.rows
+    model = window.panels.timeline.model
     click_row(rows, model.index(next(at for at, line in enumerate(model.lines) if "30 times" in line.row.text)))
     inside = {line.row.at_ns // NS - START_S: at for at, line in enumerate(model.lines) if line.is_inside}
     assert list(inside) == list(range(90, 60, -1))
@@ -238,10 +248,12 @@ async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainW
     minute.wait(40)
     await loaded(window)
     (row,) = (row for row in window.panels.timeline.page.periods if row.fault and row.fault.node == "node1")
-    assert (row.is_lasting, row.rest) == (False, "Its end was not recorded.")
+    assert row.is_lasting is False
+    assert row.rest == "Its end was not recorded."
     assert row.until_ns <= closed_ns + 10 * NS
     await minute.monitor.flush_recording()
-    rows, model = window.panels.timeline.rows, window.panels.timeline.model
+    rows = window.panels.timeline.rows
+    model = window.panels.timeline.model
     click_row(rows, model.index([line.row.key for line in model.lines].index(row.key)))
     await until(lambda: window.view.incident)
     await arrived(window)
@@ -288,19 +300,22 @@ async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: Main
     go_on(minute, 10)
     assert window.view.is_calm
     minute.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
-    assert (window.view.health.headline, window.view.is_calm) == ("Healthy", False)
+    assert window.view.health.headline == "Healthy"
+    assert window.view.is_calm is False
 
 
 @pytest.mark.slow
 async def test_related_event_selects_its_time_and_now_leads_back(window: MainWindow, recorded: FakeCluster) -> None:
     path = await written(recorded)
-    (lost,), elected = events_of(path, "leader_lost"), events_of(path, "leader_change")[-1]
+    (lost,) = events_of(path, "leader_lost")
+    elected = events_of(path, "leader_change")[-1]
     show(window.view, recorded.monitor)
     await click_event(window, lost)
     click_link(window.panels.inspector.text, f"event:{elected}")
     assert window.view.navigator.selected_ns == recorded.monitor.log[elected].at_ns
     click(window.panels.header.live)
-    assert (window.view.is_present, window.panels.side.isVisible()) == (True, False)
+    assert window.view.is_present is True
+    assert window.panels.side.isVisible() is False
 
 
 @pytest.mark.slow

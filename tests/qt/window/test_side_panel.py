@@ -25,11 +25,14 @@ async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -
 
 
 async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: MainWindow) -> None:
-    side, card = window.panels.side, window.panels.nodes.cards["node2"]
+    side = window.panels.side
+    card = window.panels.nodes.cards["node2"]
     click(card)
-    assert (side.is_open("node"), side.title.text()) == (True, "node2")
+    assert side.is_open("node") is True
+    assert side.title.text() == "node2"
     click(side.close_)
-    assert (side.isHidden(), window.view.node) == (True, None)
+    assert side.isHidden() is True
+    assert window.view.node is None
     window.view.navigator.open_node("node1")
     window.view.navigator.open_node(None)
     assert side.isHidden()
@@ -51,13 +54,15 @@ async def test_next_incident_has_the_focus_so_that_the_arrows_continue(window: M
 
 
 async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainWindow) -> None:
-    side, incidents = window.panels.side, window.panels.timeline.rows
+    side = window.panels.side
+    incidents = window.panels.timeline.rows
     window.activateWindow()
     window.view.navigator.open_page("inspector")
     side.close_.setFocus()
     await until(side.close_.hasFocus)
     QTest.keyClick(side.close_, Qt.Key.Key_Escape)
-    assert (side.isHidden(), incidents.hasFocus()) == (True, True)
+    assert side.isHidden() is True
+    assert incidents.hasFocus() is True
 
 
 async def test_why_opens_by_its_key_and_closes_by_the_same(window: MainWindow) -> None:
@@ -73,12 +78,15 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Fak
     live.now_s += 2
     live.tick()
     window.pacer.refresh()
-    header, side = window.panels.header, window.panels.side
+    header = window.panels.header
+    side = window.panels.side
     click(header.why)
-    assert (side.is_open("why"), header.why.isHidden()) == (True, True)
+    assert side.is_open("why") is True
+    assert header.why.isHidden() is True
     side.setFocus()
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
-    assert (side.isHidden(), header.why.isHidden()) == (True, False)
+    assert side.isHidden() is True
+    assert header.why.isHidden() is False
 
 
 async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
@@ -102,7 +110,8 @@ async def test_one_escape_closes_the_panel_and_ends_a_pause(window: MainWindow) 
     window.view.navigator.pause()
     window.panels.show_why()
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
-    assert (window.panels.side.isHidden(), window.view.is_present) == (True, True)
+    assert window.panels.side.isHidden() is True
+    assert window.view.is_present is True
 
 
 async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: MainWindow) -> None:

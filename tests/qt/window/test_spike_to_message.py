@@ -67,7 +67,8 @@ async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeClus
 
 async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int) -> str:
     """Click a cell of the legend, and return the text of the side panel."""
-    charts, inspector = drawn(window.panels.charts), window.panels.inspector
+    charts = drawn(window.panels.charts)
+    inspector = window.panels.inspector
     table = charts.labels.tables[charts.graphs.index(shown)]
     user.click_row(table, table.model().index(row, column))
     await until(lambda: inspector._loading is None)
@@ -100,13 +101,15 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: Fa
 
 @pytest.mark.slow
 async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: FakeCluster) -> None:
-    charts, timeline = window.panels.charts, window.panels.timeline
+    charts = window.panels.charts
+    timeline = window.panels.timeline
     spike = place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y()))
     user.point(charts, spike)
     user.click(charts, spike)
     assert charts.pinned_ns == round(SPIKE_S * 4) * NS // 4
     titles, average, *_others = legend(charts)
-    assert (titles[0], average[:2]) == ("from node1", ["avg", "900 ms"])
+    assert titles[0] == "from node1"
+    assert average[:2] == ["avg", "900 ms"]
     assert titles[1].replace(NBSP, " ").startswith(time.strftime("%d %b", time.localtime(SPIKE_S)))
     timeline.header.chips.choose(RowKind.PERIODIC)
     await loaded(window)
@@ -115,13 +118,15 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     assert highlighted(window) == ['"avg_value_ms": 900.25']
     await loaded(window)
     assert timeline.rows.current is not None
-    assert (timeline.rows.current.type, round(timeline.rows.current.at_ns / NS, 3)) == ("latency", SPIKE_S)
+    assert timeline.rows.current.type == "latency"
+    assert round(timeline.rows.current.at_ns / NS, 3) == SPIKE_S
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("two_days")
 async def test_table_names_the_sender_and_the_menu_has_the_peaks(window: MainWindow) -> None:
-    charts, tables = window.panels.charts, list[str]()
+    charts = window.panels.charts
+    tables = list[str]()
     window.panels.graph_actions._with_table(graph(charts), ",", lambda make: tables.append(make()))
     assert [line.rpartition(",")[2] for line in tables[0].splitlines()[:2]] == ["Sent by", "node1"]
     delegate = charts.labels.rpc_menu.itemDelegate()

@@ -65,7 +65,8 @@ async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_pas
     assert await host.secrets.get("prod", "password") is None
     manage(window, 0, "Remove")
     await until(lambda: not names(window))
-    assert (page.undo.isVisible(), page.undo.text()) == (True, "Undo: remove “shop-stage”")
+    assert page.undo.isVisible() is True
+    assert page.undo.text() == "Undo: remove “shop-stage”"
     click(page.undo)
     await until(lambda: names(window) == ["shop-stage"])
     click(page.undo)
@@ -96,7 +97,8 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
     show(window.view, live.monitor)
     for go_back in (partial(click, window.start_page.back), partial(press, window, "Esc")):
         choose_action(window.commands["clusters.manage"])
-        assert (window.start_page.back.isVisible(), window.start_page.back.text()) == (True, "Back to Demo")
+        assert window.start_page.back.isVisible() is True
+        assert window.start_page.back.text() == "Back to Demo"
         go_back()
         assert window.panels.isVisible()
     show(window.view, None)

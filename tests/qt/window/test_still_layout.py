@@ -26,8 +26,11 @@ class PlainCluster:
     """Five nodes that send only the guide's messages, with the latency as totals since the start."""
 
     def __init__(self, watched: int = 5) -> None:
-        self.fake, self.nodes = FakeCluster(), [f"node{number}" for number in range(1, 6)]
-        self.watched, self.count, self.sum_ms = self.nodes[:watched], 1_000, 3_000.0
+        self.fake = FakeCluster()
+        self.nodes = [f"node{number}" for number in range(1, 6)]
+        self.watched = self.nodes[:watched]
+        self.count = 1_000
+        self.sum_ms = 3_000.0
         self.writes_per_period = 100
         for node in self.watched:
             self.fake.phase(node, Phase.LIVE)
@@ -76,7 +79,8 @@ def least_px(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [(1_366, 700), (1_280, 800), (2_560, 1_440)])
 async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size: tuple[int, int]) -> None:
-    cluster, panels = PlainCluster(), window.panels
+    cluster = PlainCluster()
+    panels = window.panels
     cluster.run(40)
     window.resize(*size)
     show(window.view, cluster.fake.monitor)
@@ -122,7 +126,8 @@ async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: 
 
 @pytest.mark.slow
 async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindow) -> None:
-    cluster, header = PlainCluster(watched=1), window.panels.header
+    cluster = PlainCluster(watched=1)
+    header = window.panels.header
     cluster.run(50)
     cluster.run(120, mean_ms=200)
     show(window.view, cluster.fake.monitor)
@@ -139,7 +144,8 @@ async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindo
 
 @pytest.mark.slow
 async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(window: MainWindow) -> None:
-    cluster, header = PlainCluster(), window.panels.header
+    cluster = PlainCluster()
+    header = window.panels.header
     cluster.run(20)
     cluster.fake.frame("node2", "error", {"error": "disk full"})
     show(window.view, cluster.fake.monitor)
@@ -158,24 +164,29 @@ async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(
 
 @pytest.mark.slow
 async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> None:
-    cluster, header = PlainCluster(watched=1), window.panels.header
+    cluster = PlainCluster(watched=1)
+    header = window.panels.header
     cluster.run(20)
     cluster.fake.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(15, silent={"node1"})
     show(window.view, cluster.fake.monitor)
     await settle(window)
-    assert (header.headline.text, header.property("health")) == ("Lost the connection to node1", "degraded")
+    assert header.headline.text == "Lost the connection to node1"
+    assert header.property("health") == "degraded"
 
 
 @pytest.mark.slow
 async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(window: MainWindow) -> None:
-    cluster, charts = PlainCluster(), window.panels.charts
+    cluster = PlainCluster()
+    charts = window.panels.charts
     for silent in ((), ("node2",), (), ("node3",), ("node3", "node4")):
         cluster.run(30, silent=silent)
     show(window.view, cluster.fake.monitor)
     await settle(window)
     first, second = charts.drawn[0].style.faults
-    assert (first.label, second.label, second.until_ns) == ("node2 not responding", "node3, node4", None)
+    assert first.label == "node2 not responding"
+    assert second.label == "node3, node4"
+    assert second.until_ns is None
     assert ((first.until_ns or 0) - first.since_ns) / NS == pytest.approx(35, abs=2)
     for at_ns, words in ((first.since_ns + 10 * NS, "node2 was not responding"), (first.since_ns - 10 * NS, "")):
         user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
@@ -184,7 +195,8 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
 
 @pytest.mark.slow
 async def test_click_in_a_fault_does_not_snap_to_a_sample_before_it(window: MainWindow) -> None:
-    cluster, charts = PlainCluster(), window.panels.charts
+    cluster = PlainCluster()
+    charts = window.panels.charts
     cluster.run(30)
     cluster.run(25, silent={"node1"})
     show(window.view, cluster.fake.monitor)

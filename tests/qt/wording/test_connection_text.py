@@ -25,35 +25,38 @@ def test_before_the_first_attempt_it_is_connecting(fake: FakeCluster) -> None:
 
 def test_live_connections_are_not_counted_if_all_are_live(live: FakeCluster) -> None:
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.level, stands.text, stands.live_text) == (Health.HEALTHY, "Live", "")
+    assert stands.level == Health.HEALTHY
+    assert stands.text == "Live"
+    assert stands.live_text == ""
 
 
 def test_summary_describes_the_worst_connection_and_counts_live_ones(live: FakeCluster) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.level, stands.text) == (Health.DEGRADED, "Reconnecting in 8\xa0s (attempt 4)")
+    assert stands.level == Health.DEGRADED
+    assert stands.text == "Reconnecting in 8\xa0s (attempt 4)"
     assert stands.live_text == "2 of 3 live"
     live.phase("node3", Phase.REJECTED, Cause.NOT_ADMIN)
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.level, stands.text, stands.live_text) == (
-        Health.CRITICAL,
-        "Access denied (role required)",
-        "1 of 3 live",
-    )
+    assert stands.level == Health.CRITICAL
+    assert stands.text == "Access denied (role required)"
+    assert stands.live_text == "1 of 3 live"
 
 
 def test_closed_connection_to_a_removed_member_is_ignored(live: FakeCluster) -> None:
     live.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3", "peer_address": "localhost:8003"})
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.text, stands.live_text) == ("Live", "")
+    assert stands.text == "Live"
+    assert stands.live_text == ""
     assert "node3" not in [observer.name for observer in active_observers(live.monitor.state)]
 
 
 def test_a_member_whose_connection_was_ended_is_offline(live: FakeCluster) -> None:
     live.phase("node3", Phase.CLOSED, Cause.ASKED)
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.text, stands.live_text) == ("Disconnected", "2 of 3 live")
+    assert stands.text == "Disconnected"
+    assert stands.live_text == "2 of 3 live"
 
 
 def test_reconnect_countdown_follows_the_clock(live: FakeCluster) -> None:
@@ -79,7 +82,8 @@ def test_rejected_connection_asks_for_user_action(live: FakeCluster, cause: Caus
     live.phase("node1", Phase.REJECTED, cause)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.worst is not None
-    assert (stands.text, needs_sign_in(stands.worst)) == (text, asks)
+    assert stands.text == text
+    assert needs_sign_in(stands.worst) == asks
 
 
 def test_a_silent_connection_turns_stale_without_any_input(live: FakeCluster) -> None:
@@ -87,7 +91,8 @@ def test_a_silent_connection_turns_stale_without_any_input(live: FakeCluster) ->
     assert connection_summary(live.monitor.state, live.now_ns).text == "Live"
     live.now_s += 1
     stands = connection_summary(live.monitor.state, live.now_ns)
-    assert (stands.level, stands.text) == (Health.DEGRADED, "Stale")
+    assert stands.level == Health.DEGRADED
+    assert stands.text == "Stale"
 
 
 def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: FakeCluster) -> None:

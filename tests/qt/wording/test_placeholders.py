@@ -120,9 +120,11 @@ def test_only_what_is_live_counts_as_live() -> None:
 
 def test_empty_graphs_explain_that_raft_is_disabled(silent: FakeCluster) -> None:
     silent.rest(ONE, RestCall.STATUS, RAFT_OFF, status=503)
-    state, now_ns = silent.monitor.state, silent.now_ns
+    state = silent.monitor.state
+    now_ns = silent.now_ns
     why = f"Connected, but Raft is not enabled on {ONE}. Connect to another gateway."
-    assert (latency_placeholder(state, now_ns), commit_placeholder(state, now_ns)) == (why, why)
+    assert latency_placeholder(state, now_ns) == why
+    assert commit_placeholder(state, now_ns) == why
 
 
 def test_a_gateway_without_a_status_points_at_its_log(silent: FakeCluster) -> None:

@@ -45,7 +45,9 @@ def refusal(file: Path, text: str, environment: dict[str, str] | None = None) ->
 def test_default_configuration_is_the_demo_on_loopback() -> None:
     config = read_config(None, {}, {}).config
     assert config == Config()
-    assert (config.server.host, config.server.port, config.server.node) == ("127.0.0.1", 8080, "")
+    assert config.server.host == "127.0.0.1"
+    assert config.server.port == 8080
+    assert config.server.node == ""
     assert not config.server.behind_proxy
     assert not config.tls.certificate
 
@@ -174,7 +176,8 @@ def test_valid_hosts_and_origins_are_accepted(file: Path) -> None:
     file.write_text(f"[server]\nallowed_hosts = {list(hosts)}\nallowed_origins = {list(origins)}\n")
     result = read_config(file, {}, {})
     check_config(result)
-    assert (result.config.server.allowed_hosts, result.config.server.allowed_origins) == (hosts, origins)
+    assert result.config.server.allowed_hosts == hosts
+    assert result.config.server.allowed_origins == origins
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,8 @@ def test_latency_has_only_what_was_measured_recently() -> None:
         NS, writes=(DiskWrites("WAL fsync", fsync, 0, 10),), round_trips_ms=(("n2", 1.0), ("n3", 3.0))
     )
     report = MemberReport(statuses=(MemberStatus(0, 5_000_000),), measurements=(measurement,))
-    now, later = measured_latency(report, NS), measured_latency(report, 60 * NS)
+    now = measured_latency(report, NS)
+    later = measured_latency(report, 60 * NS)
     assert now is not None
     assert now.aggregated == {
         "status_request": Stats(1, 5.0, 5.0, 5.0),

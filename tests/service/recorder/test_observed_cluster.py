@@ -139,7 +139,9 @@ async def test_clients_of_the_documented_api_get_status_and_inferred_changes(obs
         async with connected(observed.url) as socket, connected(observed.url, f"&node={other}") as other_socket:
             status = await next_of(socket, "status")
             assert status["data"]["node_id"] == status["data"]["leader"] == leader
-            assert (status["data"]["state"], status["simulated"], "inferred" in status) == ("Leader", False, False)
+            assert status["data"]["state"] == "Leader"
+            assert status["simulated"] is False
+            assert ("inferred" in status) is False
             assert sorted([leader, *status["data"]["peers"]]) == list(observed.nodes.members())
             await observed.nodes.apply(Transfer(other))
             change = await next_of(other_socket, "state_change", new_state="Leader")
@@ -363,7 +365,8 @@ async def test_cluster_is_recorded_while_no_client_is_connected(observed: Observ
 
 @pytest.mark.slow
 async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp_path: Path) -> None:
-    part, now_ns = tmp_path / "part.helios", time.time_ns()
+    part = tmp_path / "part.helios"
+    now_ns = time.time_ns()
     async with observed.serving() as gateway:
         config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
         out = tmp_path / "night.helios"
@@ -435,7 +438,8 @@ async def test_history_needs_the_permission_to_watch(observed: Observed, path: s
             except aiohttp.WSServerHandshakeError as error:
                 return error.status
 
-        admin, viewer = await log_in(observed.url), await log_in(observed.url, "viewer", "viewer123")
+        admin = await log_in(observed.url)
+        viewer = await log_in(observed.url, "viewer", "viewer123")
         assert await answered(admin, recording) in {200, 204}
         assert await answered(viewer, recording) == 403
         for token in ("", *forgeries(admin).values()):
@@ -543,7 +547,8 @@ async def test_desktop_app_downloads_missing_history(
         events = types_of(fetched)
         assert events == types_of(reader)[: len(events)]
         ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]
-        here, there = position_at(fetched, ends[0]).projection, position_at(reader, ends[1]).projection
+        here = position_at(fetched, ends[0]).projection
+        there = position_at(reader, ends[1]).projection
         assert here.state == there.state
         assert new_samples(here.series, {}) == new_samples(there.series, {})
     with closing(open_journal(journal)) as connection:
@@ -592,17 +597,21 @@ async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
     observed: Observed, tmp_path: Path
 ) -> None:
     async with observed.serving():
-        addresses, monitors = (parse_address(observed.url),), list[Monitor]()
+        addresses = (parse_address(observed.url),)
+        monitors = list[Monitor]()
         config = ClusterConfig(short_name(addresses), addresses, ADMIN)
         async with (
             in_background(watch(config, tmp_path / "app", make_clock(), monitors.append, print), "watch"),
             watching(observed.url) as named,
         ):
             await until(lambda: bool(monitors and monitors[0].state.members and named.state.members))
-    assert (monitors[0].config.name, monitors[0].config.environment) == ("orders", "PROD")
-    assert (named.config.name, named.config.environment) == ("Test", "PROD")
+    assert monitors[0].config.name == "orders"
+    assert monitors[0].config.environment == "PROD"
+    assert named.config.name == "Test"
+    assert named.config.environment == "PROD"
     with JournalReader(journal_of(config, tmp_path / "app")) as reader:
-        assert (reader.meta()["cluster"], reader.meta()["environment"]) == ("orders", "PROD")
+        assert reader.meta()["cluster"] == "orders"
+        assert reader.meta()["environment"] == "PROD"
 
 
 @pytest.mark.parametrize(
@@ -633,7 +642,8 @@ def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path
     file.path.write_text('[alerts]\nwebhook = "https://chat.example/"\nheartbeat = "https://switch.example/"\n')
     before = cluster.alert_settings.heartbeat
     observed_cluster.reload_alert_settings([cluster], file)
-    assert (before, cluster.alert_settings.heartbeat) == ("", "https://switch.example/")
+    assert before == ""
+    assert cluster.alert_settings.heartbeat == "https://switch.example/"
 
 
 def test_promotion_is_not_pushed_to_clients_of_the_documented_protocol(tmp_path: Path) -> None:

@@ -28,7 +28,8 @@ def test_lasting_overload_throttles_and_is_logged_once(
     overload = Overload()
     for delay_s in delays_s:
         overload.add(delay_s, PERIOD_S + delay_s)
-    assert (caplog.messages, overload.throttle.level) == (lines, level)
+    assert caplog.messages == lines
+    assert overload.throttle.level == level
 
 
 @pytest.mark.parametrize("needed", [0.25, 1.5])
@@ -36,7 +37,8 @@ def test_lasting_overload_throttles_and_is_logged_once(
 def test_level_settles_at_what_is_needed_without_flicker(
     needed: float, core_share: float, caplog: pytest.LogCaptureFixture
 ) -> None:
-    overload, levels = Overload(), []
+    overload = Overload()
+    levels = []
     for _sample in range(28_000):  # an hour
         overload.add(0.1 if overload.throttle.level < needed else 0, core_share * PERIOD_S)
         levels.append(overload.throttle.level)

@@ -121,12 +121,15 @@ class FakeMember:
     @asynccontextmanager
     async def serving(self, tls: ssl.SSLContext | None = None) -> AsyncIterator["FakeMember"]:
         """Serve on two free ports of the loopback interface. Only gRPC uses `tls`."""
-        app, server, listener = web.Application(), Server([self]), socket.create_server(("127.0.0.1", 0))
+        app = web.Application()
+        server = Server([self])
+        listener = socket.create_server(("127.0.0.1", 0))
         app.router.add_get("/metrics", self.respond_with_metrics)
         await server.start(sock=listener, ssl=tls)
         try:
             async with TestServer(app, host="127.0.0.1") as http:
-                self.port, self.metrics_port = listener.getsockname()[1], http.port or 0
+                self.port = listener.getsockname()[1]
+                self.metrics_port = http.port or 0
                 yield self
         finally:
             server.close()

@@ -70,7 +70,11 @@ async def record(folder: Path, hour_s: int) -> None:
 
     def mood_at(second: int) -> Mood:
         hour = second // hour_s
-        return "errors" if 15 <= hour < 23 else "elections" if 39 <= hour < 47 else "calm"
+        if 15 <= hour < 23:
+            return "errors"
+        if 39 <= hour < 47:
+            return "elections"
+        return "calm"
 
     now_s = int(time.time())
     await record_days(folder / "calm", now_s - 48 * hour_s, 119 * hour_s, lambda _second: "calm")
@@ -112,13 +116,15 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
 
 def _reanalysis_s(journal: Path) -> float:
     with tempfile.TemporaryDirectory() as folder:
-        begun_s, created_ns = time.process_time(), time.time_ns()
+        begun_s = time.process_time()
+        created_ns = time.time_ns()
         rebuild(journal, Path(folder, "again.helios"), created_ns, progress=lambda _share: None)
         return time.process_time() - begun_s
 
 
 def _export_us(journal: Path) -> float:
-    begun_s, request = time.process_time(), ExportRequest(Format.EVENTS, time.time_ns(), Query(), None)
+    begun_s = time.process_time()
+    request = ExportRequest(Format.EVENTS, time.time_ns(), Query(), None)
     count = write_export(
         journal.with_suffix(".jsonl"), EventSource(journal), request, progress=lambda _share: None
     ).count
@@ -150,7 +156,8 @@ def _save_cluster(folder: Path, url: str, journal: Path | None) -> None:
 
 def _cost_s(window: MainWindow, act: Callable[[], object]) -> _Steps:
     """Return the processor time of all threads until the program is idle again."""
-    begun_s, is_busy = time.process_time(), True
+    begun_s = time.process_time()
+    is_busy = True
     act()
     while (
         is_busy
@@ -173,7 +180,9 @@ def _slowest_s(window: MainWindow, acts: Iterator[Callable[[], object]]) -> _Ste
 
 def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
     """Act as a user, and print the figures as JSON. Without `idle_s`, only the start is measured."""
-    header, time_range, ticks = window.panels.timeline.header, window.panels.charts.range, list[float]()
+    header = window.panels.timeline.header
+    time_range = window.panels.charts.range
+    ticks = list[float]()
 
     def search(word: str) -> None:
         header.search.setText(word)

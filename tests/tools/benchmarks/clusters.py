@@ -174,7 +174,8 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
     count, seconds = (2, 1) if is_tiny else (MANY, SECONDS)
     async with _etcd(folder, caches_metrics=True) as (_cluster, profile), _gateway(_calm(profile, count)) as gateway:
         await asyncio.sleep(seconds)  # until the recorder has found its pace
-        since_s, before = time.monotonic(), sum(gateway.observations())
+        since_s = time.monotonic()
+        before = sum(gateway.observations())
         (ours,) = await _per_cent_of_a_core([gateway.pid], seconds)
         due = count * (1 + _POLLS_PER_S / _MANY_PERIOD_S) * (time.monotonic() - since_s)  # with the tick
         share = (sum(gateway.observations()) - before) / due

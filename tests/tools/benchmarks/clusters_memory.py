@@ -31,7 +31,8 @@ async def _growth_mib(folder: Path, hours: float) -> float:
         monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), appender=appender)
         monitor.feed.on_relayed(monitor.checkpoint())
         monitors.append(monitor)
-    seconds, sizes_mib = of_etcd(sys.maxsize), []
+    seconds = of_etcd(sys.maxsize)
+    sizes_mib = []
     for _minute in range(round(hours * 60)):
         for observations in islice(seconds, 60):
             for monitor in monitors:

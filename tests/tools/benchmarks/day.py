@@ -50,7 +50,8 @@ _MEMBERS: Final = {"n1": "13925411541483051029", "n2": "11051272983670473691", "
 
 def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
     """Yield what three gateways send, second by second."""
-    rng, queue = random.Random(1), EventQueue()
+    rng = random.Random(1)
+    queue = EventQueue()
     cluster = RaftCluster(
         queue, random.Random(2), nodes=3, settings=RaftSettings(), network_profile=NetworkProfile(), raft_class=Raft
     )
@@ -61,7 +62,9 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
         )
         for node in cluster.members()
     ]
-    monitor, begun_s, count = RecordingMonitor(gateways, queue, rng), queue.now, 0
+    monitor = RecordingMonitor(gateways, queue, rng)
+    begun_s = queue.now
+    count = 0
     while True:
         for step in range(_STEPS_PER_S):
             if step % (_STEPS_PER_S // WRITES_PER_S) == 0:
@@ -77,7 +80,9 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
 
 def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
     """Yield the responses of three members that are asked every second."""
-    rng, second, index = random.Random(1), 0, 1_000
+    rng = random.Random(1)
+    second = 0
+    index = 1_000
     members = ", ".join(
         f'{{"ID":"{member}","name":"{name}","peerURLs":["http://{name}:2380"],"clientURLs":["http://{name}:2379"]}}'
         for name, member in _MEMBERS.items()
@@ -92,7 +97,8 @@ def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
                 f'"header":{{"cluster_id":"2331266132969390050","member_id":"{member}","revision":"{index - 9}",'
                 f'"raft_term":"{term}"}}'
             )
-            received_ns, observer = at_ns + rng.randrange(1_000_000, 3_000_000) + number * 3_000_000, f"{name}:2379"
+            received_ns = at_ns + rng.randrange(1_000_000, 3_000_000) + number * 3_000_000
+            observer = f"{name}:2379"
             if not second:
                 change = ConnectionChange(Phase.LIVE, source="etcd")
                 seen.append(connection_observation(observer, 1, received_ns, change))

@@ -60,7 +60,8 @@ async def measure(window: MainWindow, _host: WindowHost, folder: Path, max_hours
     """Return the resident memory in MiB at the start and after each hour. The clusters take turns in the window."""
     clusters = [await _open(folder / f"{name}.journal") for name in "abc"]
     opened = [open_cluster(cluster.monitor) for cluster in clusters]
-    rng, hourly = random.Random(1), [resident_mib(os.getpid())]
+    rng = random.Random(1)
+    hourly = [resident_mib(os.getpid())]
     for second in range(1, round(max_hours * 3_600) + 1):
         for cluster in clusters:
             _run_second(cluster, second, rng)

@@ -31,7 +31,11 @@ class Figure(Struct, frozen=True, omit_defaults=True):
     def share(self) -> float | None:
         """How much it takes of what its target allows: above 1 it falls short. None without a target."""
         if self.most is not None:
-            return max(0.0, self.judged) / self.most if self.most else inf if self.judged > 0 else 0.0
+            if self.most:
+                return max(0.0, self.judged) / self.most
+            if self.judged > 0:
+                return inf
+            return 0.0
         if self.least is not None:
             return self.least / self.judged if self.judged > 0 else inf
         return None

@@ -58,7 +58,8 @@ async def _observations(recorders: Sequence[_Recorder]) -> int:
 
 async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profiles, checks: int) -> list[Share]:
     """Return the shares once they were right in so many checks in a row: a recorder that starts late moves clusters."""
-    right, deadline_s = 0, time.monotonic() + _MAX_START_S
+    right = 0
+    deadline_s = time.monotonic() + _MAX_START_S
     while True:
         shares = [await read_share(recorder.port) for recorder in recorders]
         errors = division_errors(profiles, shares)
@@ -93,7 +94,8 @@ async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) ->
         shares = await _wait_until_divided(recorders, profiles, checks)
         await _wait_for_usual_pace(recorders)
         pids = [recorder.pid for recorder in recorders]
-        since_s, before = time.monotonic(), await _observations(recorders)
+        since_s = time.monotonic()
+        before = await _observations(recorders)
         nats_cpu, *cpu = await clusters._per_cent_of_a_core([nats.pid, *pids], seconds)
         due = 2 * len(profiles) * (1 + clusters._POLLS_PER_S / _PERIOD_S) * (time.monotonic() - since_s)
         recorded = await _observations(recorders) - before
@@ -108,7 +110,8 @@ async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
     (idle,) = (cpu for cpu, share in zip(spare.cpu, spare.shares, strict=True) if not share.watched)
     figures = [Figure("a recorder without a share: CPU", idle, "% of a core", most=5)]
     for size, cost in costs.items():
-        name, work = f"{count} clusters on {size} recorders", mean(cost.cpu) - idle
+        name = f"{count} clusters on {size} recorders"
+        work = mean(cost.cpu) - idle
         ideal = None if size == 2 else Peer(f"2/{size} of that on two", (mean(costs[2].cpu) - idle) * 2 / size)
         figures += [
             Figure(f"{name}: CPU of each, less idle", work, "% of a core", most=1.3 if ideal else 100, peer=ideal),

@@ -45,10 +45,8 @@ def _events(member: int, second: int) -> Iterator[str]:
 
 def _load(index: int, at: str, rng: random.Random) -> tuple[str, str, str]:
     """Return the level, the caller and the rest of a line. As on a real member, 57 % are `request stats`."""
-    key, took = (
-        f"/registry/{rng.choice(_RESOURCES)}/kube-system/x{rng.randrange(999)}",
-        f"{rng.uniform(300, 900):.6f}ms",
-    )
+    key = f"/registry/{rng.choice(_RESOURCES)}/kube-system/x{rng.randrange(999)}"
+    took = f"{rng.uniform(300, 900):.6f}ms"
     if index % 14 < 8:
         rest = (
             f'"request stats","start time":"{at}","time spent":"{took}","remote":"10.0.0.9:{rng.randrange(60_000)}",'
@@ -73,7 +71,8 @@ def _load(index: int, at: str, rng: random.Random) -> tuple[str, str, str]:
 
 def write_log(path: Path, member: int, size: int) -> None:
     """Write about `size` bytes of a member's log."""
-    rng, second = random.Random(member), 0
+    rng = random.Random(member)
+    second = 0
     # Seconds with the same lines are reused, since making them would take longer than reading them.
     pool = [[_load(index, "{at}", rng) for index in range(_LINES_PER_S)] for _ in range(101)]
     with path.open("w", encoding="utf-8") as file:

@@ -33,7 +33,8 @@ def test_missing_server_is_named_before_anything_is_measured(tmp_path: Path) -> 
     command = [sys.executable, "-m", "tests.tools.benchmarks", "start", "isolation"]
     environment = {**os.environ, "HELIOS_ETCD": str(tmp_path)}
     done = subprocess.run(command, env=environment, cwd=Path(__file__).parents[3], capture_output=True, text=True)
-    assert (done.returncode, done.stdout) == (1, "")
+    assert done.returncode == 1
+    assert done.stdout == ""
     assert done.stderr.startswith("isolation needs etcd. Run packaging/get-servers.sh")
 
 

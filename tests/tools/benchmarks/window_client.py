@@ -49,7 +49,8 @@ class Watcher(QObject):
         """Qt's: the window asks for its pixels."""
         if event.type() == QEvent.Type.UpdateRequest and self._is_answered and self._clicked_at is not None:
             self.answers.append(time.perf_counter() - self._clicked_at)
-            self._clicked_at, self._is_answered = None, False
+            self._clicked_at = None
+            self._is_answered = False
         return False
 
     def click(self) -> None:

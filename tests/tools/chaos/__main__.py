@@ -124,12 +124,14 @@ def main() -> int:
         return 0
     if not (ETCD and NATS_SERVER and shutil.which("unshare") and shutil.which("ip")):
         sys.exit("This needs Linux with unshare and ip, and etcd and nats-server (`packaging/get-servers.sh`).")
-    began_s, per_setup = time.monotonic(), options.waves * options.clusters
+    began_s = time.monotonic()
+    per_setup = options.waves * options.clusters
     numbers = range(options.first, options.first + math.ceil(options.rounds / per_setup))
     with ThreadPoolExecutor(options.jobs) as pool:
         results = [result for some in pool.map(partial(_run_setup, options), numbers) for result in some]
     _print_summary(results)
-    good, rounds = sum(not result.verdict.errors for result in results), len(numbers) * per_setup
+    good = sum(not result.verdict.errors for result in results)
+    rounds = len(numbers) * per_setup
     cpu_s = os.times().children_user + os.times().children_system
     print(f"Seed {options.seed}: {good} of {rounds} rounds were good", end="")
     print(f" ({time.monotonic() - began_s:.0f} s, and {cpu_s:.0f} s of CPU time).")

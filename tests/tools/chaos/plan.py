@@ -85,7 +85,8 @@ def plan_waves(seed: int, turns: range, gateways: int, clusters: int, only: str 
     # Each kind comes up in turn, with each number of gateways. The second fault is random.
     possible = [kind for kind in RECORDER_FAULTS if gateways > 1 or kind not in MEMBERSHIP_CHANGES]
     kinds = random.Random(f"{seed} {gateways}").sample(possible, len(possible))
-    rng, waves = random.Random(f"{seed} {gateways} {turns.start}"), []
+    rng = random.Random(f"{seed} {gateways} {turns.start}")
+    waves = []
     for turn in turns:
         first = kinds[turn % len(kinds)]
         # What is hardest: a gateway that fails between an alert and its end, or while it retries.
@@ -127,7 +128,8 @@ def _timed(kind: str, gateways: int, rng: random.Random) -> RecorderFault:
     if kind in _GATEWAY_FAULTS and target == "all" and begin < Moment.NOTICED:
         end = begin  # somebody must be there to notice
     if kind == JOIN:
-        begin, end = Moment.NOTICED, Moment.REPAIRED
+        begin = Moment.NOTICED
+        end = Moment.REPAIRED
     if kind == "gateway restarted":
         return RecorderFault(kind, target, begin, rng.uniform(0, 5), begin, 0)
     return RecorderFault(kind, target, begin, rng.uniform(0, 5), end, rng.uniform(2, 15))

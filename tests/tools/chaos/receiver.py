@@ -148,7 +148,8 @@ class Receiver:
     """
 
     def __init__(self, port: int, heartbeat_port: int) -> None:
-        self.port, self.heartbeat_port = port, heartbeat_port
+        self.port = port
+        self.heartbeat_port = heartbeat_port
         self.arrivals: list[Arrival] = []
         self.heartbeats: list[tuple[str, float]] = []
         self.fault = ""
@@ -175,7 +176,8 @@ class Receiver:
         return web.Response()
 
     async def _on_notification(self, request: web.BaseRequest) -> web.Response:
-        body, fault = await request.json(), self.fault
+        body = await request.json()
+        fault = self.fault
         fields = (body[name] for name in ("cluster", "id", "status", "severity", "repeat", "summary"))
         self.arrivals.append(Arrival(time.monotonic(), request.path[1:], fault or "accepted", *fields))
         if fault == "webhook hangs":

@@ -63,9 +63,12 @@ class AlertingGateway(ServerProcess):
         home = folder / name
         environment = {f"XDG_{kind}_HOME": str(home / kind.lower()) for kind in ("DATA", "CONFIG", "STATE")}
         super().__init__(name, folder, environment)
-        self._receiver, self._forgets, self._runs = receiver, forgets, 0
+        self._receiver = receiver
+        self._forgets = forgets
+        self._runs = 0
         self.full_since_s = math.inf
-        self._settings, self.disk = home / "config" / "helios-desktop", home / "data"
+        self._settings = home / "config" / "helios-desktop"
+        self.disk = home / "data"
         self._settings.mkdir(parents=True)
         self.disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4g,mode=700", "disk", self.disk], check=True)
@@ -142,7 +145,8 @@ async def _within_patience(holds: Callable[[], Awaitable[bool]]) -> bool:
 
 def _nats_servers(folder: Path, count: int) -> list[NatsServer]:
     """Return servers that form one cluster when they are started."""
-    servers, ports = [], [free_port() for _number in range(count)]
+    servers = []
+    ports = [free_port() for _number in range(count)]
     for number, port in enumerate(ports, 1):
         (folder / f"nats{number}").mkdir()
         servers.append(server := NatsServer(folder / f"nats{number}"))
@@ -160,8 +164,11 @@ class ChaosSetup:
     """
 
     def __init__(self, folder: Path, waves: Sequence[Wave], gateways: int, period_s: int, *, forgets: bool) -> None:
-        self._folder, self._waves = folder, waves
-        self._size, self._period_s, self._forgets = gateways, period_s, forgets
+        self._folder = folder
+        self._waves = waves
+        self._size = gateways
+        self._period_s = period_s
+        self._forgets = forgets
         parts = {fault.kind.split()[0] for wave in waves for fault in wave.recorder}
         self._receiver = Receiver(free_port(), free_port())
         self._nats = _nats_servers(folder, 3 if gateways > 1 else int("nats" in parts))
@@ -263,7 +270,12 @@ class ChaosSetup:
         cluster = self._clusters[name]
         leader = await asyncio.wait_for(cluster.wait_for_leader(), PATIENCE_S)
         followers = [member for member in cluster.members.values() if member is not leader]
-        victims = [leader] if "leader" in plan.kind else [leader, *followers] if plan.kind == TOTAL_FAULT else []
+        if "leader" in plan.kind:
+            victims = [leader]
+        elif plan.kind == TOTAL_FAULT:
+            victims = [leader, *followers]
+        else:
+            victims = []
         if "follower" in plan.kind:
             victims += followers if "both" in plan.kind else [followers[plan.follower]]
         return self._hit(name, plan.kind, [member.name for member in victims])

@@ -36,7 +36,8 @@ def test_errors(arrivals: list[Arrival], errors: list[str]) -> None:
 
 
 def test_second_fault_needs_a_notification_that_is_no_duplicate() -> None:
-    fault, again = replace(FAULT, relapse=replace(FAULT, began_s=35, repaired_s=39)), arrival(38, "active")
+    fault = replace(FAULT, relapse=replace(FAULT, began_s=35, repaired_s=39))
+    again = arrival(38, "active")
     assert judge(fault, [ALERT, again, END]).errors == ["the second fault was not announced"]
     assert judge(fault, [ALERT, replace(again, repeat=1), END]).errors == []
     assert judge(fault, [ALERT, replace(again, repeat=1, at_s=39.5), END]).errors
@@ -44,7 +45,9 @@ def test_second_fault_needs_a_notification_that_is_no_duplicate() -> None:
 
 def test_duplicates_are_counted_also_under_another_id() -> None:
     verdict = judge(FAULT, [ALERT, ALERT, replace(ALERT, id="other"), END])
-    assert (verdict.duplicates, verdict.other_ids, verdict.errors) == (1, 1, ["no end: other"])
+    assert verdict.duplicates == 1
+    assert verdict.other_ids == 1
+    assert verdict.errors == ["no end: other"]
 
 
 def test_no_heartbeat_is_due_between_a_rejection_and_its_retry() -> None:

@@ -28,7 +28,8 @@ def test_longest_pause(times_s: list[float], excused: list[Period], expected_s: 
 
 
 def test_only_responses_count_and_the_error_of_a_clock_is_removed(tmp_path: Path) -> None:
-    chunk, path = ChunkBuilder(1, 1), tmp_path / "a.journal"
+    chunk = ChunkBuilder(1, 1)
+    path = tmp_path / "a.journal"
     for at_s, kind in ((910, Kind.REST), (920, Kind.TICK), (930 + CLOCK_ERROR_HOURS * 3_600, Kind.REST)):
         chunk.add(line_of(Observation("n1", 1, at_s * NS, kind)))
     with closing(open_journal(path)) as journal, journal:
@@ -37,7 +38,9 @@ def test_only_responses_count_and_the_error_of_a_clock_is_removed(tmp_path: Path
 
 
 def test_cluster_needs_two_watchers_and_one_lease_holder() -> None:
-    holder, standby, idle = Share({"a"}, {"a"}), Share({"a"}, ()), Share((), ())
+    holder = Share({"a"}, {"a"})
+    standby = Share({"a"}, ())
+    idle = Share((), ())
     assert division_errors(["a"], [holder]) == division_errors(["a"], [holder, standby, idle]) == []
     for others in ((idle,), (holder,), (standby, standby), (standby, None)):
         assert division_errors(["a"], [holder, *others])

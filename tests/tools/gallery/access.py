@@ -32,7 +32,9 @@ def nameless(root: QWidget) -> list[str]:
 
 
 def _nameless(interface: QAccessibleInterface) -> Iterator[str]:
-    widget, state, role = interface.object(), interface.state(), interface.role()
+    widget = interface.object()
+    state = interface.state()
+    role = interface.role()
     if state.invisible:
         return
     # A label takes the focus of a click only so that one can choose its text.
@@ -78,7 +80,8 @@ def stops(root: QWidget) -> list[QWidget]:
     if isinstance(window, MainWindow):
         in_order = tab_stops(window.parts)
     else:
-        in_order, widget = [], root.nextInFocusChain()
+        in_order = []
+        widget = root.nextInFocusChain()
         while widget is not None and widget is not root:
             if widget.focusPolicy().value & _BY_TAB and widget.focusProxy() is None and widget.isEnabled():
                 in_order.append(widget)

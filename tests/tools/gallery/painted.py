@@ -60,13 +60,15 @@ def _seen(rect: QRectF | None, device: QPaintDevice, root: QWidget) -> QRectF | 
     if not rect.intersects(seen):
         return None
     # What is cut at the side is a fault, what is scrolled away is not.
-    top, bottom = max(rect.top(), seen.top()), min(rect.bottom(), seen.bottom())
+    top = max(rect.top(), seen.top())
+    bottom = min(rect.bottom(), seen.bottom())
     return QRectF(rect.left(), top, rect.width(), bottom - top)
 
 
 def _lost(rect: QRectF, device: QPaintDevice, root: QWidget) -> float:
     assert isinstance(device, QWidget)
-    scale, left = device.devicePixelRatio(), device.mapTo(root, QPoint(0, 0)).x()
+    scale = device.devicePixelRatio()
+    left = device.mapTo(root, QPoint(0, 0)).x()
     return max(0.0, left * scale - rect.left(), rect.right() - (left + device.width()) * scale)
 
 
@@ -85,7 +87,8 @@ def _written(painter: QPainter, arguments: tuple[Any, ...]) -> Written | None:
         case (QRectF() | QRect() as room, flags, *_rest) if not isinstance(flags, str):
             box = QRectF(room)
         case (QRectF() | QRect() as room, *_rest):
-            box, flags = QRectF(room), 0
+            box = QRectF(room)
+            flags = 0
         case (x, y, width, height, flags, *_rest):
             box = QRectF(x, y, width, height)
         case _:

@@ -169,7 +169,8 @@ def _past_incident(part: Find) -> Find:
 
 async def _logs(stage: Stage) -> QWidget:
     """The window with the logs of a real etcd, at their worst incident."""
-    window, folder = stage.window, stage.host.saved_clusters.path.parent
+    window = stage.window
+    folder = stage.host.saved_clusters.path.parent
     path = as_recording([REAL / "stops.tar.xz"], folder, lambda _done: None)
     replay, _sentence = await Opener(folder).open(path, 0)
     window.view.navigator.open_file(replay)

@@ -140,7 +140,8 @@ async def staged(
 
 async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     """Watch the cluster, and do what the user did."""
-    window, fake = stage.window, cluster.fake
+    window = stage.window
+    fake = cluster.fake
     log = fake.monitor.log
     numbers = {event.type: number for number, event in enumerate(log.events(0), log.first)}
     if lost := numbers.get("leader_lost"):

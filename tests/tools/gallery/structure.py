@@ -75,7 +75,8 @@ def _of_widget(widget: QWidget) -> Iterator[str]:
         if widget.is_cut and not widget.toolTip():
             yield f"“{text}” ends with an ellipsis, and no tool tip has the whole"
         return
-    needed, room = _needed_px(widget, text), _room_px(widget)
+    needed = _needed_px(widget, text)
+    room = _room_px(widget)
     is_elided = isinstance(widget, QComboBox) or (
         isinstance(widget, ToolButton) and widget.minimumSizeHint().width() <= room
     )
@@ -124,14 +125,16 @@ def _room_px(widget: QWidget) -> int:
 
 def _cut_cells(view: QAbstractItemView) -> Iterator[str]:
     """Qt ends a cell that is too narrow with an ellipsis; then its tool tip has the whole."""
-    model, room = view.model(), view.viewport().rect()
+    model = view.model()
+    room = view.viewport().rect()
     is_wrapped = isinstance(view, QListView) and view.wordWrap()
     if is_wrapped or type(view.itemDelegate()) is not QStyledItemDelegate:
         return
     for row in range(model.rowCount(view.rootIndex())):
         for column in range(1 if isinstance(view, QListView) else model.columnCount(view.rootIndex())):
             index = model.index(row, column, view.rootIndex())
-            cell, text = view.visualRect(index), str(index.data() or "")
+            cell = view.visualRect(index)
+            text = str(index.data() or "")
             if not cell.intersects(room) or view.sizeHintForIndex(index).width() <= cell.width() + _SLACK_PX:
                 continue
             tip = QTextDocumentFragment.fromHtml(str(index.data(Qt.ItemDataRole.ToolTipRole) or "")).toPlainText()

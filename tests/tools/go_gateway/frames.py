@@ -33,7 +33,8 @@ class Received:
 
 def frame(opcode: Opcode, payload: bytes = b"", *, is_final: bool = True) -> bytes:
     """Return the bytes of a server's frame, which is not masked."""
-    first, length = opcode | (0x80 if is_final else 0), len(payload)
+    first = opcode | (0x80 if is_final else 0)
+    length = len(payload)
     if length <= _LONGEST_CONTROL:
         return struct.pack("!BB", first, length) + payload
     if length < 1 << 16:
@@ -73,23 +74,27 @@ class FrameReader:
                 self._opcode, self._message = opcode, bytearray()
             self._message += payload
             if is_final:
-                message, self._message = bytes(self._message), None
+                message = bytes(self._message)
+                self._message = None
                 yield Received(self._opcode, message)
 
     def _next_frame(self) -> tuple[Opcode, bool, bytes] | None:
         buffer = self._buffer
         if len(buffer) < 2:
             return None
-        length, start = buffer[1] & 0x7F, 2
+        length = buffer[1] & 0x7F
+        start = 2
         if length >= 126:
             width = 2 if length == 126 else 8
-            length, start = int.from_bytes(buffer[2 : 2 + width], "big"), 2 + width
+            length = int.from_bytes(buffer[2 : 2 + width], "big")
+            start = 2 + width
         end = start + 4 + length
         if len(buffer) < end:
             return None
         mask = buffer[start : start + 4] * (length // 4 + 1)
         body = buffer[start + 4 : end]
         payload = (int.from_bytes(body, "big") ^ int.from_bytes(mask[:length], "big")).to_bytes(length, "big")
-        opcode, is_final = Opcode(buffer[0] & 0x0F), bool(buffer[0] & 0x80)
+        opcode = Opcode(buffer[0] & 0x0F)
+        is_final = bool(buffer[0] & 0x80)
         del buffer[:end]
         return opcode, is_final, payload

@@ -80,7 +80,8 @@ async def monitor_behind_lossy_link(lab: Lab) -> None:
     wire = Wire(MONITOR)
     leader, *_ = await _watch(lab)
     lab.begin("the monitor's own link gets a round trip of 300 ms, and loses 3 % of its packets")
-    wire.round_trip_s, wire.loss = 0.3, 0.03
+    wire.round_trip_s = 0.3
+    wire.loss = 0.03
     await lab.hold(leader)
     await sleep(90)
     wire.round_trip_s = wire.loss = 0
@@ -145,7 +146,8 @@ async def ordinary_hour(lab: Lab) -> None:
     async def hiccups(member: Member) -> None:
         while True:
             await sleep(random.uniform(10, min(360, lab.fault_s)))
-            delay_s, seconds = random.uniform(0.05, 0.3), random.uniform(0.5, 3)
+            delay_s = random.uniform(0.05, 0.3)
+            seconds = random.uniform(0.5, 3)
             lab.step(f"each fsync of {member} takes {delay_s * 1000:.0f} ms for {seconds:.1f} s", [member])
             await _hiccup(member, delay_s, seconds)
 
@@ -185,7 +187,9 @@ async def steadily_slow_disks(lab: Lab) -> None:
 @fault(Expected(("slow_disk",), within_s=30, alert="warning"))
 async def patroni_slow_disks(lab: Lab) -> None:
     """The only client writes every 10 s, and etcd shares its disks with PostgreSQL, which makes a backup."""
-    lab.has_cloud_disks, lab.flags, lab.probe_period_s = True, DEFAULTS, None
+    lab.has_cloud_disks = True
+    lab.flags = DEFAULTS
+    lab.probe_period_s = None
     await lab.build()
     leader = await lab.leader()
 

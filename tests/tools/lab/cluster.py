@@ -330,9 +330,11 @@ class Lab:
         program = ["tests.tools.lab.slowed", slowdown] if slowdown else ["helios_desktop"]
         command = [sys.executable, "-m", *program, "record", f"--out={self.folder}/{name}.helios", *options]
         if self.layout:
-            host, command = LAPTOP, self.laptop.as_user([*command, f"ssh://{member}"])
+            host = LAPTOP
+            command = self.laptop.as_user([*command, f"ssh://{member}"])
         else:
-            host, command = MONITOR, [*command, f"etcd://{member.ip}:2379"]
+            host = MONITOR
+            command = [*command, f"etcd://{member.ip}:2379"]
             if self.has_tls:
                 command += [f"--cacert={PKI}/ca.crt", f"--cert={PKI}/client.crt", f"--key={PKI}/client.key"]
         self.recorders.append(self.spawn(host, command, f"{name}.log"))

@@ -49,7 +49,8 @@ def logged_rows(folder: Path, zero_ns: int) -> list[Row]:
 
 def judge_logs(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows: Sequence[Row]) -> LogScore:
     """Judge the time from the first mark to the end of the run. Before and after it, members start and stop."""
-    logged, live = _spans(truth, rows), _spans(truth, live_rows)
+    logged = _spans(truth, rows)
+    live = _spans(truth, live_rows)
     incidents = tuple(span.incident for span in logged)
     wrong = list(wrong_claims(truth, expected, [Row(truth.end, "", "", members=rows[-1].members, incidents=incidents)]))
     for span in logged:
@@ -70,9 +71,10 @@ def judge_logs(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows:
 def _spans(truth: Truth, rows: Sequence[Row]) -> list[_Span]:
     spans: dict[object, _Span] = {}
     for row in rows:
-        for incident in row.incidents if row.at < truth.end else ():
-            since = spans[incident.key].since if incident.key in spans else row.at
-            spans[incident.key] = _Span(incident, since, row.at if incident.is_over else math.inf)
+        if row.at < truth.end:
+            for incident in row.incidents:
+                since = spans[incident.key].since if incident.key in spans else row.at
+                spans[incident.key] = _Span(incident, since, row.at if incident.is_over else math.inf)
     return [span for span in spans.values() if span.until >= truth.marks[0].at]
 
 
@@ -99,7 +101,8 @@ def _contradictions(truth: Truth, expected: Expected, logged: _Span, live: Seque
         elif same and not any(item.is_probable or item.cause in causes for item in same):
             yield f"{claim.cause}, not {same[0].cause}"
     if logged.incident.outage is not None:
-        outage, slack_s = _as_writes(logged.incident.outage, expected), truth.period_s or 0
+        outage = _as_writes(logged.incident.outage, expected)
+        slack_s = truth.period_s or 0
         others = [item.outage for item in together if item.outage is not None]
         others = [other for other in others if other.since < outage.until and outage.since < other.until]
         other = max(others, key=lambda item: item.shortest_s, default=outage)
@@ -109,9 +112,10 @@ def _contradictions(truth: Truth, expected: Expected, logged: _Span, live: Seque
 
 
 def _other_leaders(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows: Sequence[Row]) -> Iterator[str]:
-    for live in live_rows if "split_brain" not in expected.causes else ():
-        before = [row for row in rows if row.at < live.at - WINDOW_S][-1:]
-        recent = [*before, *(row for row in rows if live.at - WINDOW_S <= row.at <= live.at + _SLACK_S)]
-        leaders = {row.leader for row in recent}
-        if live.leader and live.at < truth.end and leaders and leaders.isdisjoint({None, live.leader}):
-            yield f"{recent[-1].leader} leads, not {live.leader}"
+    if "split_brain" not in expected.causes:
+        for live in live_rows:
+            before = [row for row in rows if row.at < live.at - WINDOW_S][-1:]
+            recent = [*before, *(row for row in rows if live.at - WINDOW_S <= row.at <= live.at + _SLACK_S)]
+            leaders = {row.leader for row in recent}
+            if live.leader and live.at < truth.end and leaders and leaders.isdisjoint({None, live.leader}):
+                yield f"{recent[-1].leader} leads, not {live.leader}"

@@ -56,8 +56,10 @@ def slowed(observations: Sequence[Observation], slowdown: int, shift: int = 0) -
         elif item.source not in periods_ns:
             yield item
         else:
-            key, poll = (name, item.epoch, item.source), (_requested_ns(item) - origin_ns) // periods_ns[item.source]
-            is_kept, polls[key] = polls.get(key) != poll, poll
+            key = (name, item.epoch, item.source)
+            poll = (_requested_ns(item) - origin_ns) // periods_ns[item.source]
+            is_kept = polls.get(key) != poll
+            polls[key] = poll
             if item.source == METRICS:
                 scrapes[name] = _added(scrapes.get(name), msgspec.json.decode(item.text, type=Scrape))
                 if is_kept:

@@ -83,7 +83,12 @@ def first_pending(truth: Truth) -> str:
 
 def _verdict(result: Result) -> str:
     notes = [*result.mistakes, *result.product.slow, *(f"late: {text}" for text in result.late.slow)]
-    word = "WRONG" if result.mistakes else "slow" if notes else "right"
+    if result.mistakes:
+        word = "WRONG"
+    elif notes:
+        word = "slow"
+    else:
+        word = "right"
     if result.truth.late is not None and not result.late_rows:
         notes.append("late: it could not connect")
     if was_slow_before(result.truth):
@@ -96,8 +101,10 @@ def table(results: Sequence[Result]) -> Iterator[str]:
     """Yield a line per run, and the totals."""
     yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "logs", "verdict")
     for result in results:
-        item, late = result.product, result.late
-        has_cause, has_late = bool(result.expected.causes), bool(result.late_rows)
+        item = result.product
+        late = result.late
+        has_cause = bool(result.expected.causes)
+        has_late = bool(result.late_rows)
         yield _LINE.format(
             result.truth.fault,
             item.judged_s,

@@ -14,7 +14,10 @@ from tests.tools.lab.truth import Write, was_slow_before
 
 def test_honest_monitor_is_right_and_timed() -> None:
     score = judge(TRUTH, EXPECTED, HONEST)
-    assert (score.mistakes, score.slow, score.judged_s, score.incidents) == ([], [], 48, 1)
+    assert score.mistakes == []
+    assert score.slow == []
+    assert score.judged_s == 48
+    assert score.incidents == 1
     assert (score.withdrawn_s, score.stopped_s, score.named_s) == pytest.approx((2.99, 2.99, 3))
 
 
@@ -54,7 +57,8 @@ def test_wrong_cause_is_allowed_with_probably() -> None:
 
 def test_monitor_that_knows_nothing_is_not_false_but_wrong() -> None:
     score = judge(TRUTH, EXPECTED, [Row(row.at, "unknown", "unknown") for row in HONEST])
-    assert (score.false_s, score.unknown_s) == (0, score.judged_s)
+    assert score.false_s == 0
+    assert score.unknown_s == score.judged_s
     assert score.wrong == ["member and cause are not named", "never degraded", "no incident"]
 
 

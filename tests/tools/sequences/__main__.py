@@ -25,7 +25,8 @@ _verbose = click.option("-v", "--verbose", is_flag=True, help="Also print the tr
 def _report(runs: Iterable[tuple[str, Recording]], *, verbose: bool) -> None:
     counts: Counter[str] = Counter()
     for name, recording in runs:
-        truth, (history, judgments) = recording.truth, recording.judged()
+        truth = recording.truth
+        (history, judgments) = recording.judged()
         wrong = mistakes(judgments)
         counts.update(verdict for verdict, _about in judgments)
         counts.update({"runs": 1, "runs with a mistake": int(bool(wrong)), "alerts sent": len(history.sent())})

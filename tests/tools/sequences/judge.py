@@ -102,8 +102,9 @@ def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) ->
 def false_seconds(truth: SequenceTruth, rows: Iterable[Row]) -> list[Judgment]:
     found: dict[str, list[float]] = {}
     for row in rows:
-        for statement in _false_statements(truth, row) if row.at < truth.end else ():
-            found.setdefault(statement, []).append(row.at)
+        if row.at < truth.end:
+            for statement in _false_statements(truth, row):
+                found.setdefault(statement, []).append(row.at)
     return [Judgment(Verdict.FALSE_STATEMENT, FalseSeconds(*item)) for item in found.items()]
 
 

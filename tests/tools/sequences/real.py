@@ -65,7 +65,8 @@ async def _script(seed: int, lab: Lab) -> None:
         lab.note("injected", began=began, fault=fault.kind, node=fault.node)
 
     lab.note("fault", name=f"etcd-{seed}")
-    lab.has_cloud_disks, lab.flags = True, ["--metrics=basic"]
+    lab.has_cloud_disks = True
+    lab.flags = ["--metrics=basic"]
     async with asyncio.timeout(MAX_RUN_S):
         await lab.build(cluster_size(seed))
         members = {member.name: member for member in await lab.watch()}

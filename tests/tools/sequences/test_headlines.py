@@ -40,8 +40,10 @@ def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name:
 @pytest.mark.slow
 def test_real_delay_is_slow_replication_with_its_true_round_trip() -> None:
     truth, _rows, history = replayed("go-delay-follower")
-    (fault,), (incident,) = history.faults, history.incidents
-    assert (fault.cause, fault.node) == ("slow_replication", truth.faults[0].node)
+    (fault,) = history.faults
+    (incident,) = history.incidents
+    assert fault.cause == "slow_replication"
+    assert fault.node == truth.faults[0].node
     assert (fault.since, fault.until) == pytest.approx((truth.faults[0].since, truth.faults[0].until), abs=10)
     assert "round trips of 510\xa0ms" in incident.sentence
 
@@ -55,7 +57,8 @@ def test_writes_of_a_calm_cluster_do_not_flicker_if_one_follower_is_watched() ->
 def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
     truth, rows, history = replayed("go-leader-cut-off-successor-not-watched")
     partition, freeze = truth.faults
-    assert (history.faults[0].cause, history.faults[0].node) == ("partitioned", partition.node)
+    assert history.faults[0].cause == "partitioned"
+    assert history.faults[0].node == partition.node
     before_freeze = between(rows, 0, freeze.since)
     assert [writes for writes, _same in groupby(row.writes for row in before_freeze)] == ["unknown", "working"]
     assert not any("follows it" in row.text for row in before_freeze)
@@ -93,7 +96,8 @@ def test_two_leaders_in_one_term_are_a_split_brain() -> None:
 
 def test_members_that_were_down_from_the_start_are_no_later_news() -> None:
     truth, rows, history = replayed("go-started-without-quorum")
-    (outage,), first = truth.outages, history.sent()[0]
+    (outage,) = truth.outages
+    first = history.sent()[0]
     assert {row.level for row in between(rows, first.at, outage.until)} == {"critical"}
     assert all(news.is_about_cluster and news.at < first.at + 10 for news in history.sent())
     assert history.sent()[-1].nodes == ("node-1", "node-2")
@@ -116,7 +120,8 @@ def test_each_election_has_its_own_outage_if_the_leader_between_them_is_not_watc
 
 def test_member_is_back_when_it_reports_again_although_the_leader_is_not_watched() -> None:
     recording = read_recording(RECORDINGS / f"go-gateway-dropped-then-leader-killed{SUFFIX}")
-    state, back_s = ClusterState(), []
+    state = ClusterState()
+    back_s = []
     for observation in recording.observations:
         state, events = fold(state, observation)
         back_s += [(event.at_ns - recording.zero_ns) / NS for event in events if event.type == "node_reachable"]

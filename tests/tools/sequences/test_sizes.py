@@ -55,8 +55,10 @@ def check_loss_of_followers(seed: int, setup: Setup, lost: int, kind: str) -> No
     """Lose the last members for 40 s. Writes stop exactly if the monitor says so, and nobody else is blamed."""
     run = SequenceRun(seed, setup, lambda members: [TrueFault(0, 40, kind, node) for node in members[-lost:]])
     recording = run.record()
-    truth, history = recording.truth, recording.history()
-    text, victims = history.text(truth.lines()), {fault.node for fault in truth.faults}
+    truth = recording.truth
+    history = recording.history()
+    text = history.text(truth.lines())
+    victims = {fault.node for fault in truth.faults}
     for state in states_of(recording):
         assert_no_contradiction(state)
         assert {node for node, member in state.health.members.items() if member.is_lost} <= victims, text

@@ -144,7 +144,8 @@ class Truth:
             self.writable.append([now, now])
         self.writable[-1][1] = now
         if leader.commit_index != self._commit_index:
-            self._commit_index, self._wrote_s = leader.commit_index, now
+            self._commit_index = leader.commit_index
+            self._wrote_s = now
         quiet_s = now - self._wrote_s
         right = {"working": quiet_s < WROTE_S, "idle": quiet_s > IDLE_S, "slow": self.is_disturbed}
         return frozenset(answer for answer, is_right in right.items() if is_right)

@@ -117,7 +117,8 @@ def _empty_disk(run: "Run", node: str, rng: random.Random) -> End:
 
 
 def _delay(run: "Run", node: str, rng: random.Random) -> End:
-    delay_ms, jitter_ms = rng.choice((30.0, 100.0, 250.0)), rng.choice((0.0, 50.0, 150.0))
+    delay_ms = rng.choice((30.0, 100.0, 250.0))
+    jitter_ms = rng.choice((0.0, 50.0, 150.0))
     link = rng.choice((node, node, None))
     if link is None:
         run.affected.update(("", *run.cluster.members()))
@@ -128,7 +129,8 @@ def _delay(run: "Run", node: str, rng: random.Random) -> End:
 
 
 def _loss(run: "Run", node: str, rng: random.Random) -> End:
-    loss, link = rng.uniform(0.05, 0.3), rng.choice((node, node, None))
+    loss = rng.uniform(0.05, 0.3)
+    link = rng.choice((node, node, None))
     if link is None:
         run.affected.update(("", *run.cluster.members()))
     _inject(run, Lose(loss, link))
@@ -199,7 +201,8 @@ def _node_down(run: "Run", node: str, _rng: random.Random) -> End:
 
 def _late_reports(run: "Run", node: str, rng: random.Random) -> End:
     gateways = rng.choice(([run.gateways[node]], list(run.gateways.values())))
-    before_s, delay_s = gateways[0].delay_s, rng.uniform(0.5, 8.0)
+    before_s = gateways[0].delay_s
+    delay_s = rng.uniform(0.5, 8.0)
     run.truth.extra_bound_s = 2 * delay_s
 
     def set_delay(delay_s: float) -> None:

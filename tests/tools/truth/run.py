@@ -160,7 +160,8 @@ class Run:
         self, scenario: Scenario, variant: str, seed: int = 0, *, has_trace: bool = False, assess: Assess = assess
     ) -> None:
         rng = random.Random(f"{seed} truth")
-        self.kind, is_leader = scenario.kind, scenario.is_leader
+        self.kind = scenario.kind
+        is_leader = scenario.is_leader
         self.queue = EventQueue()
         is_go = variant == "go"
         settings = self._raft_settings(variant, seed)

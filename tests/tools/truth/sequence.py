@@ -73,7 +73,8 @@ class _PatientRaft(Raft):
     is_connected: Callable[[str], bool]
 
     def tick(self, now: float) -> None:
-        state, configuration = self.leader_state, self.configuration
+        state = self.leader_state
+        configuration = self.configuration
         if state is not None and state.count_active(configuration, self.id, now - _STEP_DOWN_S) < configuration.quorum:
             self._become_follower(self.storage.term, now)
         elif state is None and not self.is_connected(self.id):
@@ -123,7 +124,8 @@ class SequenceRun(Run):
         return _GoRaft if variant == "go" else Raft
 
     def _is_connected(self, node: str) -> bool:
-        is_open, others = self.cluster.network.is_open, self.cluster.servers.keys() - {node}
+        is_open = self.cluster.network.is_open
+        others = self.cluster.servers.keys() - {node}
         running = (other for other in others if self.cluster.servers[other].is_responding)
         return not others or any(is_open(node, other) and is_open(other, node) for other in running)
 
@@ -143,8 +145,11 @@ class SequenceRun(Run):
         for fault in self._faults:
             self.later(_CALM_S + fault.since, partial(self._toggle, fault))
             self.later(_CALM_S + fault.until, partial(self._toggle, fault))
-        zero_s, end = self.start_s + _CALM_S, max(fault.until for fault in self._faults) + AFTER_S
-        commits, committed, leaders = [], 0, {}
+        zero_s = self.start_s + _CALM_S
+        end = max(fault.until for fault in self._faults) + AFTER_S
+        commits = []
+        committed = 0
+        leaders = {}
         for step in range(1, round((_CALM_S + end) / STEP_S) + 1):
             self.queue.run_until(self.start_s + step * STEP_S, None)
             for gateway in self.gateways.values():

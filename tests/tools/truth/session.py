@@ -179,7 +179,8 @@ class VirtualSession:
     def _perform(self, effect: Effect) -> None:
         match effect:
             case Announce(change):
-                epoch, now_ns = self._connection.epoch, self._monitor.now_ns
+                epoch = self._connection.epoch
+                now_ns = self._monitor.now_ns
                 self._monitor.observe(connection_observation(self.name, epoch, now_ns, change))
             case LogIn(number) | Refresh(number):
                 self._request(
@@ -226,7 +227,8 @@ class VirtualSession:
         queue.schedule(queue.now + timeout_s, on_failure, Failure(Cause.TIMEOUT))
 
     def _read(self, read: StartRead) -> None:
-        source, epoch = read.source, self._connection.epoch
+        source = read.source
+        epoch = self._connection.epoch
 
         def answer() -> Handler:
             status, body = self._gateway.rest_response(read.call)

@@ -18,7 +18,8 @@ PAUSE_NS: Final = 9 * NS // 2
 
 def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
     """Return whether writes came so often until the last of `rises` that a status without one shows a pause."""
-    steps, gap_ns = _steps(evidence, rises)[-3:], evidence.paced(BUSY_GAP_NS)
+    steps = _steps(evidence, rises)[-3:]
+    gap_ns = evidence.paced(BUSY_GAP_NS)
     late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
     if len(steps) < 3 or any(took_ns > late_ns for took_ns, _writes in steps):
         return False
@@ -57,7 +58,8 @@ def is_commit_overdue(evidence: Evidence) -> bool:
     if highest is None or not statuses:
         return False
     latest = max(statuses, key=lambda status: (status.progress or 0, status.at_ns))
-    usual_ns, period_ns = usual_pause_ns(evidence), evidence.capabilities.status_period_ns
+    usual_ns = usual_pause_ns(evidence)
+    period_ns = evidence.capabilities.status_period_ns
     is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.rises)
     return latest.at_ns - highest.at_ns > (evidence.paced(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS)
 

@@ -28,7 +28,8 @@ class PeerLink(NamedTuple):
 
 def peer_links(state: ClusterState) -> list[PeerLink]:
     """Return the links that the valid reports prove to work or to fail, sorted."""
-    evidence, health = Evidence(state), state.health
+    evidence = Evidence(state)
+    health = state.health
     members = health.members
     found: dict[tuple[str, str], bool] = {}
 

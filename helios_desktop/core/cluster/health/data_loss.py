@@ -40,7 +40,8 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
 
 
 def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
-    old, new = before.report.status, after.report.status
+    old = before.report.status
+    new = after.report.status
     if old is None or new is None or before.node != after.node or new.value.term is None:
         return False
     # A lower term from the same process only means that messages overtook each other.
@@ -68,7 +69,9 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
         before: The observer before its new status.
         after: The observer with the new status.
     """
-    old, new, highest = before.report.status, after.report.status, state.writes.highest
+    old = before.report.status
+    new = after.report.status
+    highest = state.writes.highest
     if new is None or any(loss.value.node in ("", after.node) for loss in state.data_losses):
         return state
     status = new.value
@@ -101,9 +104,11 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
     A suspected loss is dropped if a newer status refutes it, and otherwise confirmed after more than one status period.
     Every loss is dropped after `DATA_LOSS_NS`. Confirming a loss of the whole cluster resets `state.writes`.
     """
-    kept, wait_ns = [], evidence.capabilities.status_period_ns + NS
+    kept = []
+    wait_ns = evidence.capabilities.status_period_ns + NS
     for known in state.data_losses:
-        loss, age_ns = known.value, state.now_ns - known.at_ns
+        loss = known.value
+        age_ns = state.now_ns - known.at_ns
         nodes = [loss.node] if loss.node else evidence.valid
         later = [status for status in map(evidence.status, nodes) if status is not None and status.at_ns > known.at_ns]
         is_due = age_ns >= wait_ns and (loss.node or any(status.role is Role.LEADER for status in later))

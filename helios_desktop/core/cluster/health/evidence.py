@@ -239,8 +239,10 @@ class Evidence:
         return self._contacts[node]
 
     def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:
-        report, timeout_ns = observer.report, observer.capabilities.contact_timeout_ns
-        contacts, role = report.contacts, report.role
+        report = observer.report
+        timeout_ns = observer.capabilities.contact_timeout_ns
+        contacts = report.contacts
+        role = report.role
         if contacts is None or role is None or contacts.at_ns < role.at_ns:
             return
         if self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS)):
@@ -343,7 +345,8 @@ class Evidence:
         Raft rules that out, so True points to a faulty server. A silent peer that still follows `node` counts as in
         contact. Always False if the status has a revision, as with etcd.
         """
-        status, contacts = self.status(node), self.contacts(node)
+        status = self.status(node)
+        contacts = self.contacts(node)
         if status is None or status.role is not Role.LEADER or status.revision is not None:
             return False  # a revision also rises by entries that were committed long before
         absent = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)

@@ -23,10 +23,12 @@ def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Cl
         now_ns: When the observation was received.
         is_tick: Whether the observation is a tick.
     """
-    last_ns, state = state.now_ns, replace(state, now_ns=now_ns)
+    last_ns = state.now_ns
+    state = replace(state, now_ns=now_ns)
     if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS or state.has_hindsight:
         return state
-    tick_ns, spans = state.last_tick.received_ns, state.blind_spans
+    tick_ns = state.last_tick.received_ns
+    spans = state.blind_spans
     state = replace(state, late_ns=now_ns)
     if is_tick:
         return replace(state, last_sleep=BlindSpan(tick_ns, now_ns)) if now_ns - tick_ns > _ASLEEP_NS else state
@@ -64,5 +66,6 @@ def fresh_since_ns(state: ClusterState) -> EpochNs:
     This is the time of the last tick, or 0 before the first. If that tick ended a sleep of the monitor of up to 30 s,
     the tick stands for the missed ticks, and the result is just after the start of the sleep.
     """
-    tick_ns, sleep = state.last_tick.received_ns if state.last_tick else 0, state.last_sleep
+    tick_ns = state.last_tick.received_ns if state.last_tick else 0
+    sleep = state.last_sleep
     return sleep.since_ns + 1 if sleep and sleep.until_ns == tick_ns <= sleep.since_ns + _NAP_NS else tick_ns

@@ -179,7 +179,8 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
 
     It goes on naming a dead leader until its election timeout, which can be many seconds.
     """
-    contact, observer = evidence.contacts(follower).get(leader), evidence.observers.get(leader)
+    contact = evidence.contacts(follower).get(leader)
+    observer = evidence.observers.get(leader)
     if contact is None or leader in evidence.valid:
         return True
     last_ns = 0 if observer is None or evidence.measurements(leader) else observer.traffic.last_ns or 0
@@ -194,7 +195,8 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
     last = next(reversed(evidence.state.leaderships), None)
     if last is None or last.term != term or last.leader in evidence.valid:
         return None
-    observer, rises = evidence.observers.get(last.leader), evidence.state.writes.rises
+    observer = evidence.observers.get(last.leader)
+    rises = evidence.state.writes.rises
     if observer is not None and observer.freshness.last_status_ns is not None:
         # It may have ended together with its statuses, unless it has committed since, or is still followed much later.
         due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
@@ -237,7 +239,8 @@ def _status_missing_ns(observer: ObserverState) -> int:
 
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
     """Return whether a member has led this term, and has had no leader since. Its followers learn that later."""
-    last, role = next(reversed(evidence.state.leaderships), None), evidence.valid[leader].report.role
+    last = next(reversed(evidence.state.leaderships), None)
+    role = evidence.valid[leader].report.role
     if last is None or role is None or (last.leader, last.term) != (leader, term):
         return False
     return role.value is Role.CANDIDATE and role.at_ns > last.since_ns

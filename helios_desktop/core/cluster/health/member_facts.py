@@ -52,8 +52,12 @@ class MemberFacts:
     """
 
     def __init__(self, node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> None:
-        self.node, self.evidence, self.leadership, self.silent = node, evidence, leadership, silent
-        self.observer, self.valid = evidence.observers.get(node), evidence.valid.get(node)
+        self.node = node
+        self.evidence = evidence
+        self.leadership = leadership
+        self.silent = silent
+        self.observer = evidence.observers.get(node)
+        self.valid = evidence.valid.get(node)
         self.report = _NO_REPORT if self.observer is None else self.observer.report
         self.status = evidence.status(node)
         self.role = self.report.role.value if self.valid and self.report.role else Role.UNKNOWN
@@ -126,7 +130,8 @@ class MemberFacts:
     @cached_property
     def later_leader_ns(self) -> float:
         """Since when a term after its own has a leader, by that leader's report or commits; infinity if none has."""
-        evidence, own = self.evidence, self.report.term
+        evidence = self.evidence
+        own = self.report.term
         term, term_since_ns = (0, 0) if own is None else (own.value, own.at_ns)
         leader = evidence.valid.get(self.leadership.leader or "")
         if leader is not None and term < (self.leadership.term or 0):
@@ -211,7 +216,9 @@ class MemberFacts:
     @property
     def has_run_without_contact(self) -> bool:
         """It has kept reporting while its witness missed it, and for longer than slowness explains."""
-        evidence, contact, observer = self.evidence, self.contact, self.valid
+        evidence = self.evidence
+        contact = self.contact
+        observer = self.valid
         if contact is None or observer is None or observer.connection.opened_ns is None:
             return False
         has_run = self.report.reported_ns > self.contact_lost_ns + evidence.capabilities.contact_timeout_ns
@@ -328,7 +335,9 @@ class MemberFacts:
     @property
     def is_following(self) -> bool:
         """It follows the leader, and no report could show that the leader misses its responses."""
-        evidence, leadership, status = self.evidence, self.leadership, self.status
+        evidence = self.evidence
+        leadership = self.leadership
+        status = self.status
         if evidence.capabilities.is_own_process:
             # Its connections to the leader carry messages both ways or not at all.
             return status is not None and (status.leader, status.term) == (leadership.leader, leadership.term)
@@ -376,7 +385,8 @@ class MemberFacts:
     @property
     def has_process_ended(self) -> bool:
         """Its own process refuses connections, and no peer could contradict that."""
-        evidence, observer = self.evidence, self.observer
+        evidence = self.evidence
+        observer = self.observer
         if observer is None or not (observer.is_refused and observer.capabilities.is_own_process):
             return False  # a gateway can be down without its node
         since_ns = observer.connection.since_ns or 0
@@ -409,7 +419,8 @@ class MemberFacts:
     @property
     def _has_outlived_server(self) -> bool:
         """Commits that needed it were seen after its next message was due."""
-        evidence, term = self.evidence, self.report.present_term
+        evidence = self.evidence
+        term = self.report.present_term
         due_ns = (self.last_sign_ns or 0) + evidence.capabilities.status_period_ns
         has_committed = any(rise.term == term and rise.after_ns > due_ns for rise in evidence.state.writes.rises)
         return has_committed or is_any_back({self.node: due_ns}, evidence)
@@ -460,7 +471,8 @@ def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
         lost: By member id, when the member was last shown to be lost.
         evidence: The valid reports.
     """
-    voters, rises = evidence.voters & lost.keys(), evidence.state.writes.rises
+    voters = evidence.voters & lost.keys()
+    rises = evidence.state.writes.rises
     if not (voters and rises and rises[-1].at_ns > max(lost.values())):
         return False
     others = map(evidence.status, evidence.voters - voters)

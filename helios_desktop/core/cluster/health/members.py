@@ -49,7 +49,9 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
         change: The membership change that a server pushed.
         observation: The message, which gives the change its time.
     """
-    kind, node, members = change.event_type.lower(), change.peer_id, state.members
+    kind = change.event_type.lower()
+    node = change.peer_id
+    members = state.members
     if kind == "added" and node and node not in members and 0 < len(members) < MAX_MEMBERS:
         members = {**members, node: ListedMember(node, change.peer_address or "")}
     elif kind == "removed" and node in members:
@@ -77,7 +79,8 @@ def after_member_list(
     Returns:
         The new state, and the changes that no push has reported.
     """
-    listed, earlier = _listed(after), _listed(before) if before.node == after.node else None
+    listed = _listed(after)
+    earlier = _listed(before) if before.node == after.node else None
     if listed is None:
         return state, []
     # The usual case. A member without an id also takes details from its role.
@@ -96,7 +99,8 @@ def after_member_list(
     members |= {node: lists.present[node] for node in added}
     if not (added or removed) or len(members) > MAX_MEMBERS:
         return state, promoted
-    state, changes = _with_members(state, members), _seen_changes(lists, added, removed)
+    state = _with_members(state, members)
+    changes = _seen_changes(lists, added, removed)
     for change in changes:
         after_ns = before.report.reported_ns
         state = with_change(state, MemberChange(change.event_type, change.peer_id, after_ns, state.now_ns))
@@ -114,13 +118,18 @@ class _Lists(NamedTuple):
 
 def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]]:
     """Return the members that a list adds to the known ones, and those that it leaves out."""
-    known, listed, earlier = state.members.keys(), lists.present.keys(), lists.earlier
+    known = state.members.keys()
+    listed = lists.present.keys()
+    earlier = lists.earlier
     if lists.is_leader or not known:
-        added, missing = listed - known, known - listed
+        added = listed - known
+        missing = known - listed
     elif earlier is not None:
-        added, missing = listed - earlier.keys() - known, (earlier.keys() - listed) & known
+        added = listed - earlier.keys() - known
+        missing = (earlier.keys() - listed) & known
     else:
-        added, missing = set() if state.health.leader else listed - known, set()
+        added = set() if state.health.leader else listed - known
+        missing = set()
     # Another member may have applied a change a moment earlier.
     since_ns = state.now_ns - lists.observer.valid_ns
     just_changed = {change.node for change in state.changes if change.at_ns > since_ns and change.kind in _CHANGES}
@@ -173,7 +182,10 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
     """Take new names, addresses and roles from a list. An etcd member gets its name when it first starts."""
     names = {member.member_id: member for member in listed.values() if member.member_id}
-    members, changes, incidents, spans = {}, state.changes, state.open_incidents, state.role_spans
+    members = {}
+    changes = state.changes
+    incidents = state.open_incidents
+    spans = state.role_spans
     for node, known in state.members.items():
         new = names.get(known.member_id) or listed.get(node) or known
         if new.is_started < known.is_started or (not is_current and new.is_started == known.is_started):

@@ -28,18 +28,21 @@ def collect_nodes(
         leader: The current leader. With None, lags and latencies are unknown.
         members: The health of each member, by id. A lost member does not keep its last known lag.
     """
-    state, nodes = evidence.state, {}
+    state = evidence.state
+    nodes = {}
     observers = observers_by_node(state.observers.values())
     of_leader = evidence.valid[leader].report if leader is not None and leader in evidence.valid else MemberReport()
     for node, listed in state.members.items():
-        known, observer = state.nodes.get(node), observers.get(node)
+        known = state.nodes.get(node)
+        observer = observers.get(node)
         found = NodeState(node, listed.address, listed.member_id)
         if observer is not None:
             found = _with_own_figures(found, observer, state.role_spans.get(node, ()))
         if node != leader and of_leader.status is not None:
             lag, lag_ns = _lag(node, evidence, of_leader)
             if lag is None and known is not None and not members[node].is_lost:
-                lag, lag_ns = known.lag, known.lag_ns
+                lag = known.lag
+                lag_ns = known.lag_ns
             latency = _round_trips(node, of_leader)
             latency_ns = None if latency is None or of_leader.latency is None else of_leader.latency.at_ns
             found = replace(found, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
@@ -73,7 +76,8 @@ def with_latest_figures(state: ClusterState) -> ClusterState:
 
 def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
     """Return whether the member was lost after its last uptime, or that is overdue and from an earlier connection."""
-    uptime, status = report.uptime, report.status
+    uptime = report.uptime
+    status = report.status
     if uptime is None or status is None:
         return False
     later = takewhile(lambda span: span.since_ns >= uptime.at_ns, reversed(roles))
@@ -87,19 +91,26 @@ def _lag(node: str, evidence: Evidence, of_leader: MemberReport) -> tuple[int | 
 
     The lag follows from the leader's match index, or from a status of the member that is not older than the leader's.
     """
-    leader, own = evidence.status(of_leader.node or ""), evidence.status(node)
+    leader = evidence.status(of_leader.node or "")
+    own = evidence.status(node)
     if leader is None or leader.commit_index is None:
         return None, None
     if node in leader.match_indices:
         return max(0, leader.commit_index - leader.match_indices[node]), leader.at_ns
-    index = None if own is None else own.commit_index if own.applied_index is None else own.applied_index
+    if own is None:
+        index = None
+    elif own.applied_index is None:
+        index = own.commit_index
+    else:
+        index = own.applied_index
     if own is None or index is None or leader.at_ns - own.at_ns > SAME_PERIOD_NS:
         return None, None
     return max(0, leader.commit_index - index), max(own.at_ns, leader.at_ns)
 
 
 def _round_trips(node: str, of_leader: MemberReport) -> Stats | None:
-    latency, role = of_leader.latency, of_leader.role
+    latency = of_leader.latency
+    role = of_leader.role
     if latency is None or role is None or latency.at_ns < role.at_ns:
         return None  # from before it became leader
     measured = (latency.value.peers or {}).get(node)

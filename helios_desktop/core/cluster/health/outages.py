@@ -55,8 +55,11 @@ class _Facts:
     """
 
     def __init__(self, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool) -> None:
-        self.evidence, self.leadership, self.verdict = evidence, leadership, verdict
-        self.state, self.now_ns = evidence.state, evidence.now_ns
+        self.evidence = evidence
+        self.leadership = leadership
+        self.verdict = verdict
+        self.state = evidence.state
+        self.now_ns = evidence.now_ns
         self.period_ns = evidence.capabilities.status_period_ns
         self.history, self.rises = self.state.writes, self.state.writes.rises
         self.previous_end_ns = (self.state.outages[-1].ended_ns or 0) if self.state.outages else 0
@@ -109,7 +112,8 @@ class _Facts:
 
     @property
     def _leaderless_until_ns(self) -> int:
-        evidence, stopped = self.evidence, stopped_voters(self.evidence)
+        evidence = self.evidence
+        stopped = stopped_voters(self.evidence)
         statuses = filter(None, map(evidence.status, evidence.voters - stopped))
         newest_first = sorted((status.after_ns for status in statuses if status.has_leader is False), reverse=True)
         for count, at_ns in enumerate(newest_first, len(stopped) + 1):
@@ -145,9 +149,11 @@ def update_outages(
     facts = _Facts(evidence, leadership, verdict, is_elected=is_elected)
     outages = _in_hindsight(facts)
     if _is_open(outages):
-        earlier, outage = outages[:-1], outages[-1]
+        earlier = outages[:-1]
+        outage = outages[-1]
     elif facts.is_down or facts.new_term:
-        earlier, outage = outages, _begin(facts).after(outages)
+        earlier = outages
+        outage = _begin(facts).after(outages)
     else:
         return outages
     if facts.is_leaderless:
@@ -242,7 +248,8 @@ def _do_commits_show_election(facts: _Facts) -> bool:
     if term <= max(facts.rises[0].term, led_term):
         return False
     before = [rise for rise in facts.rises if rise.term < term]
-    old_ns, new_ns = before[-1].at_ns, facts.rises[len(before)].at_ns
+    old_ns = before[-1].at_ns
+    new_ns = facts.rises[len(before)].at_ns
     return new_ns - old_ns <= _MAX_UNSEEN_NS
 
 
@@ -252,9 +259,11 @@ def _do_commits_show_election(facts: _Facts) -> bool:
 def _begin_with_silence(facts: _Facts) -> Outage:
     """Return an outage that begins when too many members were gone, or at the last write of a busy cluster."""
     silent_ns = facts.verdict.silent_ns
-    earliest_ns, latest_ns = silent_ns - facts.period_ns, silent_ns
+    earliest_ns = silent_ns - facts.period_ns
+    latest_ns = silent_ns
     if was_busy := was_busy_at(facts.evidence, silent_ns):
-        earliest_ns, latest_ns = facts.rises[-1].after_ns, facts.rises[-1].at_ns
+        earliest_ns = facts.rises[-1].after_ns
+        latest_ns = facts.rises[-1].at_ns
     recent_writes = sum(rise.at_ns > silent_ns - MAX_GAP_NS for rise in facts.rises)
     was_writing = was_busy or recent_writes >= _REGULAR_WRITES
     return Outage(
@@ -269,7 +278,8 @@ def _begins_with_last_write(facts: _Facts) -> bool:
     """Return whether the cluster was busy until the outage, so that its last write dates the start."""
     if not is_busy(facts.evidence, facts.old_rises):
         return False
-    last, blocked_ns = facts.old_rises[-1], facts.evidence.paced(BLOCKED_NS)
+    last = facts.old_rises[-1]
+    blocked_ns = facts.evidence.paced(BLOCKED_NS)
     is_known_as_last = bool(facts.new_term) or _is_followed_by_pause(last, facts)
     was_watched_since = last.at_ns >= max(facts.previous_end_ns, facts.blind_until_ns, facts.history.since_ns)
     # If the cluster could still write well after that, its clients had paused first. A stall takes a while to be found.
@@ -334,7 +344,8 @@ def _with_observed(outage: Outage, facts: _Facts) -> Outage:
 
 def _was_quiet(outage: Outage, facts: _Facts) -> bool:
     """Return whether no write has turned up since an outage began, and enough members report to know of any."""
-    evidence, highest = facts.evidence, facts.history.highest
+    evidence = facts.evidence
+    highest = facts.history.highest
     would_be_known = outage.shortest_ns <= STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid))
     has_written = highest is not None and highest.at_ns > outage.began_ns[1] + facts.period_ns
     return would_be_known and not has_written
@@ -421,7 +432,8 @@ def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
     """Return whether the write that revealed an election is also the proof that it is over."""
     if outage.shortest_ns or not facts.rises:
         return False
-    first, last = facts.rises[0], facts.rises[-1]
+    first = facts.rises[0]
+    last = facts.rises[-1]
     return first.term < last.term == facts.state.term and last.at_ns >= outage.began_ns[0]
 
 

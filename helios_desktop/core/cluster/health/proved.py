@@ -86,15 +86,22 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
         reason = Reason.of_member(node, "is not taking part in Raft", Health.DEGRADED, next(iter(loss.evidence), None))
         if loss.cause == "partitioned":
             return MemberHealth(node, role, Reachability.PARTITIONED, reason, loss.since_ns)
-        return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, loss.since_ns)
-    reachability, level = Reachability.UNKNOWN, Health.UNKNOWN
+        return MemberHealth(
+            id=node, role=Role.UNKNOWN, reachability=Reachability.UNREACHABLE, reason=reason, since_ns=loss.since_ns
+        )
+    reachability = Reachability.UNKNOWN
+    level = Health.UNKNOWN
     if node == leadership.leader:
-        role, text = Role.LEADER, f"is leader in term {leadership.term}"
-        reachability, level = Reachability.REACHABLE, Health.HEALTHY
+        role = Role.LEADER
+        text = f"is leader in term {leadership.term}"
+        reachability = Reachability.REACHABLE
+        level = Health.HEALTHY
     elif status is None:
         text = "has no log for this time"
     elif status.leader and (status.leader, status.term) == (leadership.leader, leadership.term):
-        text, reachability, level = f"follows {status.leader}", Reachability.REACHABLE, Health.HEALTHY
+        text = f"follows {status.leader}"
+        reachability = Reachability.REACHABLE
+        level = Health.HEALTHY
     elif status.role is Role.UNKNOWN:
         text = "has not logged its role"
     else:
@@ -109,7 +116,8 @@ def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
     The outages that the source has proved are merged into those of `evidence.state`. An outage that still lasts at that
     time has no end time, even if the log already contains the end.
     """
-    known, now_ns = evidence.state.outages, evidence.now_ns
+    known = evidence.state.outages
+    now_ns = evidence.now_ns
     outages = (condition.outage for of_cause in evidence.conditions.values() for condition in of_cause)
     present = {outage_key(outage): outage for outage in outages if outage is not None}
     if not present and all(outage.ended_ns is not None for outage in known[-_MAX_OVERLAPPING:]):

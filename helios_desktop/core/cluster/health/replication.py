@@ -33,15 +33,18 @@ class Link(Struct, frozen=True, gc=False):
 
 def find_link(state: ClusterState, target: str) -> Link | None:
     """Return the link from the leader to the member `target`; None unless another member is known to lead."""
-    leader, member = state.health.leader, state.health.members.get(target)
+    leader = state.health.leader
+    member = state.health.members.get(target)
     if leader is None or member is None or target == leader:
         return None
     observer = observers_by_node(state.observers.values(), connected_only=True).get(leader)
     status = None if observer is None or observer.freshness.is_stale else observer.report.status
     node = state.nodes[target]
-    index, index_ns = node.commit_index, node.reported_ns
+    index = node.commit_index
+    index_ns = node.reported_ns
     if status is not None and target in status.value.match_indices:
-        index, index_ns = status.value.match_indices[target], status.at_ns
+        index = status.value.match_indices[target]
+        index_ns = status.at_ns
     verdict, details = _describe(member, node)
     if index is not None:
         details = f"{details} Its log matches up to {amount_text(index)}.".lstrip()

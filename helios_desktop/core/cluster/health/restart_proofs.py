@@ -41,7 +41,8 @@ def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tupl
     place = sum(outage.began_ns[0] < down.until_ns for outage in outages)
     if place and (outages[place - 1].ended_ns or 0) >= down.since_ns:
         place -= 1
-    earlier, later = outages[:place], outages[place:]
+    earlier = outages[:place]
+    later = outages[place:]
     # What was seen at that time, or while the processes were starting, is the same outage.
     if later and later[0].began_ns[0] <= down.until_ns + STARTUP_NS:
         return (*earlier, _proved(later[0], down, evidence).after(earlier), *later[1:])
@@ -65,7 +66,8 @@ def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]
 
 def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | None:
     """Return the time from a member's last report until its new process began; None if it may have run meanwhile."""
-    state, observer = evidence.state, evidence.observers.get(restart.node)
+    state = evidence.state
+    observer = evidence.observers.get(restart.node)
     if observer is None or observer.report.started_ns is None:
         return None
     started_ns = observer.report.started_ns.value

@@ -52,7 +52,8 @@ def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans
     """Return the spans of a member, in which the seconds that it took to confirm its loss count as lost."""
     if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
         return spans
-    since_ns, first = max(member.since_ns, now_ns - _CONFIRMED_WITHIN_NS), len(spans)
+    since_ns = max(member.since_ns, now_ns - _CONFIRMED_WITHIN_NS)
+    first = len(spans)
     while first > 1 and (span := spans[first - 1]).since_ns >= since_ns:
         if span.role is None or span.reachability is not Reachability.UNKNOWN:
             break

@@ -197,7 +197,8 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 
     The phrase follows the member's name, as in `has no leader`. `node` must be in `evidence.observers`.
     """
-    observer, statuses = evidence.observers[node], statuses_of(evidence, node)
+    observer = evidence.observers[node]
+    statuses = statuses_of(evidence, node)
     if is_reported_stopped(observer):
         return "is down"
     measurements = evidence.measurements(node)
@@ -215,7 +216,8 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 
 def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
     """Return whether a member has only just lost its leader, and would report the end of an election soon enough."""
-    observer, blocked_ns = evidence.observers[node], evidence.paced(BLOCKED_NS)
+    observer = evidence.observers[node]
+    blocked_ns = evidence.paced(BLOCKED_NS)
     reports_quickly = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
     if not reports_quickly or observer.report.role is None:
         return False
@@ -284,7 +286,8 @@ def has_waiting(evidence: Evidence, node: str) -> bool:
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
-    measurements, last = evidence.measurements(node), statuses_of(evidence, node)[-2:]
+    measurements = evidence.measurements(node)
+    last = statuses_of(evidence, node)[-2:]
     is_waiting = len(last) == 2 and all(status.unapplied for status in last)
     if len(last) == 1:
         is_waiting = last[0].role is Role.LEADER and bool(last[0].uncommitted)

@@ -49,7 +49,8 @@ def due_for_retry(state: ClusterState) -> list[str]:
 
 
 def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
-    state, last_ns = evidence.state, observer.freshness.last_status_ns
+    state = evidence.state
+    last_ns = observer.freshness.last_status_ns
     if observer.is_excused or not observer.gone_ns or evidence.now_ns - (last_ns or 0) <= observer.valid_ns:
         return False
     if last_ns is None and observer.capabilities.lists_servers:

@@ -89,7 +89,8 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
     """Return whether the cluster was idle, and each watched voter still has the process that it had before."""
-    members, long_before_ns = evidence.state.health.members.values(), outage.began_ns[0] - CALM_NS
+    members = evidence.state.health.members.values()
+    long_before_ns = outage.began_ns[0] - CALM_NS
     # The cluster had its quorum without these, so they say nothing about the outage.
     long_lost = {member.id for member in members if member.is_lost and (member.since_ns or 0) < long_before_ns}
     watched = filter(evidence.is_watched, evidence.voters - long_lost)
@@ -99,7 +100,8 @@ def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
 
 
 def _has_kept_running(node: str, outage: Outage, evidence: Evidence) -> bool:
-    observer, since_ns = evidence.valid.get(node), outage.began_ns[1]
+    observer = evidence.valid.get(node)
+    since_ns = outage.began_ns[1]
     started = None if observer is None else observer.report.started_ns
     has_old_uptime = started is not None and started.value < since_ns and started.at_ns > outage.lasted_until_ns
     return has_old_uptime or evidence.is_running(node, since_ns)

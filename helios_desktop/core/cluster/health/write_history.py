@@ -25,11 +25,13 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     Returns:
         An updated copy; `history` itself if the status does not exceed `history.highest`.
     """
-    known, statuses = observer.report.status, observer.report.statuses
+    known = observer.report.status
+    statuses = observer.report.statuses
     progress = None if known is None else known.value.progress
     if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):
         return history
-    status, highest = known.value, Sourced(progress, known.observation)
+    status = known.value
+    highest = Sourced(progress, known.observation)
     before = statuses[-2] if len(statuses) > 1 else None
     if (
         history.highest is None
@@ -59,7 +61,8 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
         evidence: The valid reports.
         leader: The leader's id. With None, or without a valid status of the leader, `history` is returned unchanged.
     """
-    status, contacts = evidence.status(leader or ""), evidence.contacts(leader or "")
+    status = evidence.status(leader or "")
+    contacts = evidence.contacts(leader or "")
     if status is None:
         return history
     contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters if peer in contacts]

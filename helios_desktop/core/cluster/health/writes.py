@@ -87,7 +87,9 @@ class _Facts:
     """
 
     def __init__(self, evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> None:
-        self.evidence, self.leadership, self.members = evidence, leadership, members
+        self.evidence = evidence
+        self.leadership = leadership
+        self.members = members
         self.history = evidence.state.writes
         self.blocked = {node: why for node in evidence.observers if (why := signs.why_blocked(evidence, node))}
         self.quiet_ns = evidence.now_ns - (self.history.rises[-1].at_ns if self.history.rises else 0)
@@ -133,7 +135,8 @@ class _Facts:
     @property
     def leader_is_stuck(self) -> bool:
         """The leader gets no responses, or commits nothing although a majority responds."""
-        evidence, leader = self.evidence, self.leadership.leader or ""
+        evidence = self.evidence
+        leader = self.leadership.leader or ""
         is_stuck = signs.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
         return (is_stuck or self.leadership.gets_no_responses) and not self.is_too_early_to_tell
 
@@ -173,7 +176,8 @@ class _Facts:
     @property
     def quorum_is_lost(self) -> bool:
         """So many voters are lost that the others are no quorum, and no leader was seen to commit without them."""
-        evidence, lost = self.evidence, sum(self.members[node].is_lost for node in self.evidence.voters)
+        evidence = self.evidence
+        lost = sum(self.members[node].is_lost for node in self.evidence.voters)
         has_committed = self.silent_quorum_ns and commits.has_committed_since(evidence, self.silent_quorum_ns)
         is_refuted = has_committed or any(map(evidence.commits_without_majority, self.claimants))
         return evidence.lacks_quorum_without(lost) and not is_refuted
@@ -198,7 +202,8 @@ class _Facts:
     @property
     def quorum_is_silent(self) -> bool:
         """Silent members leave no quorum, and nothing was committed since, or a busy cluster no longer commits."""
-        evidence, since_ns = self.evidence, self.silent_quorum_ns
+        evidence = self.evidence
+        since_ns = self.silent_quorum_ns
         # An election needs a quorum too, and the first commit can take until the next status.
         leader = evidence.valid.get(self.leadership.leader or "")
         role = None if leader is None else leader.report.role
@@ -212,7 +217,8 @@ class _Facts:
     @property
     def stalled_since(self) -> bool:
         """A stall came after the last write, and is recent, or a leader is still blocked."""
-        evidence, rises = self.evidence, self.history.rises
+        evidence = self.evidence
+        rises = self.history.rises
         last = next(reversed(evidence.state.outages), None)
         if last is None or last.ended_ns is not None or (rises and rises[-1].at_ns > last.began_ns[1]):
             return False
@@ -225,7 +231,8 @@ class _Facts:
     @property
     def index_has_fallen(self) -> bool:
         """All members have reported less progress since the last write."""
-        highest, statuses = self.history.highest, list(filter(None, map(self.evidence.status, self.evidence.valid)))
+        highest = self.history.highest
+        statuses = list(filter(None, map(self.evidence.status, self.evidence.valid)))
         if highest is None or not statuses:
             return False
         return all(
@@ -300,7 +307,8 @@ class _Facts:
     @cached_property
     def troubled(self) -> tuple[str, ...]:
         """The members that make writes wait or fail."""
-        evidence, leader = self.evidence, self.leadership.leader
+        evidence = self.evidence
+        leader = self.leadership.leader
         if leader and signs.is_starved(evidence, leader):
             return (leader,)
         found = _find_troubled(evidence, [node for node in self.active if node in evidence.voters], self.blocked)
@@ -309,7 +317,8 @@ class _Facts:
     @property
     def nothing_waits(self) -> bool:
         """Members take part, and have reported that no write waits."""
-        evidence, active = self.evidence, self.active
+        evidence = self.evidence
+        active = self.active
         has_just_connected = all(len(signs.statuses_of(evidence, node)) < 2 for node in active)
         if not active or (has_just_connected and evidence.capabilities.reports_measurements):
             return False

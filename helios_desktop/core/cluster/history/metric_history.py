@@ -52,7 +52,8 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
     for name, mean in (observer.report.means or {}).items():
         if name not in names:
             continue
-        earlier, sent = present_metric(before, known, name), present_metric(after, observer, name)
+        earlier = present_metric(before, known, name)
+        sent = present_metric(after, observer, name)
         if earlier is not None and is_sent:
             valid_s = valid_for_s(after.now_ns - earlier.at_ns)
         elif is_sent and sent is not None and not sent.metric.observations:
@@ -84,7 +85,8 @@ def _wanted_names(state: ClusterState, chosen: Collection[str], sampled: Collect
 
 
 def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverState, names: set[str]) -> None:
-    present, table = present_metrics(state, observer), observer.report.metrics
+    present = present_metrics(state, observer)
+    table = observer.report.metrics
     kinds = {name: metric_kind(present[name]) for name in sorted(names) if name in present}
     for key, series in store.of_kinds(*METRIC_KINDS):
         if key.observer == observer.name and kinds.get(key.name) != ("counter" if key.kind == "mean" else key.kind):
@@ -92,8 +94,10 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
     if table is None:
         return
     for name, kind in kinds.items():
-        key, value = SeriesKey(kind, name, "value", observer.name), present[name].value
-        at_ns, known = observer.report.lacking_metrics_ns.get(name, table.at_ns), store.get(key)
+        key = SeriesKey(kind, name, "value", observer.name)
+        value = present[name].value
+        at_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
+        known = store.get(key)
         if known is not None and known.last_s == at_ns / NS and known.values[-1] == value:
             known.resume()
         elif not observer.connection.is_catching_up:  # the gateway repeats old values after a reconnect

@@ -43,7 +43,8 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
         after: The state afterwards.
         observation: The applied observation.
     """
-    known, observer = before.observers.get(observation.observer), after.observers.get(observation.observer)
+    known = before.observers.get(observation.observer)
+    observer = after.observers.get(observation.observer)
     has_status = observer is not None and observer.report.status is not (known and known.report.status)
     if after.term != before.term or (has_status and observer is _find_stand_in(after)):
         _add_term(store, after, observation.received_ns)
@@ -74,7 +75,8 @@ def _add_reported(
 ) -> None:
     """Add the samples of what is new in an observer's report. `known` is the observer before."""
     last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
-    latency, status = observer.report.latency, observer.report.status
+    latency = observer.report.latency
+    status = observer.report.status
     has_latency = latency is not None and latency is not last_latency
     has_status = status is not None and status is not last_status
     if known is not None and observer.report.measurements is not known.report.measurements:
@@ -132,7 +134,8 @@ def _add_latency(
 
 def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
     """Sample the latency without percentiles, which is that of one server at a time."""
-    known, observer = before.observers.get(observation.observer), after.observers.get(observation.observer)
+    known = before.observers.get(observation.observer)
+    observer = after.observers.get(observation.observer)
     latency = None if observer is None else observer.report.latency
     is_new = latency is not None and (known is None or latency is not known.report.latency)
     if observation.kind is Kind.FRAME and not is_new:
@@ -180,9 +183,10 @@ def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> 
 
 def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
     """Add a sample to the graphs of the rules. Followers have these series as well."""
-    for graph in GRAPHS.values() if observer.report.measurements else ():
-        if (value := graph.value(observer.report)) is not None:
-            store.append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
+    if observer.report.measurements:
+        for graph in GRAPHS.values():
+            if (value := graph.value(observer.report)) is not None:
+                store.append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
     if observer.report.measurements and observer.node == state.health.leader:
         for peer, round_trip_ms in observer.report.measurements[-1].round_trips_ms:
             store.append(
@@ -196,7 +200,9 @@ def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverSta
 
 
 def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverState, after: ObserverState) -> None:
-    previous, first, last = before.report.status, before.commit_sample, after.commit_sample
+    previous = before.report.status
+    first = before.commit_sample
+    last = after.commit_sample
     if previous is None or previous.observation.epoch != after.connection.epoch or first is None or last is None:
         return
     passed_ns = last.at_ns - first.at_ns
@@ -208,7 +214,8 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     reached = last.value if after.report.has_role(Role.LEADER) else math.inf
     is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached
     if not is_behind and (last.value == first.value or not _has_rejoined(before, after)):
-        key, valid_s = SeriesKey("commit_rate", "", "value"), _slow_valid_s(passed_ns)
+        key = SeriesKey("commit_rate", "", "value")
+        valid_s = _slow_valid_s(passed_ns)
         store.append(key, (last.value - first.value) * NS / passed_ns, state, after, last.at_ns, valid_s=valid_s)
 
 
@@ -250,7 +257,8 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
     Percentiles are those of the last 100 RPCs, however old these are. So a gateway repeats them for as long as a peer
     does not respond, and those of votes until the next election.
     """
-    known, peers = before.peers or {}, after.peers or {}
+    known = before.peers or {}
+    peers = after.peers or {}
     responding = {name: peer for name, peer in peers.items() if _has_responded(known.get(name), peer)}
     for name, stats in (after.aggregated or {}).items():
         is_new = stats != (before.aggregated or {}).get(name, stats)

@@ -159,7 +159,8 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         Raises:
             ValueError: The bytes are not floats.
         """
-        times, values = np.frombuffer(self.times, _STORED_DTYPE), np.frombuffer(self.values, _STORED_DTYPE)
+        times = np.frombuffer(self.times, _STORED_DTYPE)
+        values = np.frombuffer(self.values, _STORED_DTYPE)
         count = 0 if known is None else int(np.count_nonzero(np.frombuffer(known.times, _STORED_DTYPE) == time_s))
         begin = int(np.searchsorted(times, time_s, side="left"))
         begin = min(begin + count, int(np.searchsorted(times, time_s, side="right")))
@@ -186,7 +187,8 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
             ValueError: There is no sample, or the bytes are not floats.
             IndexError: `times` is too short for `values`.
         """
-        times, values = np.frombuffer(self.times, _STORED_DTYPE), np.frombuffer(self.values, _STORED_DTYPE)
+        times = np.frombuffer(self.times, _STORED_DTYPE)
+        values = np.frombuffer(self.values, _STORED_DTYPE)
         kept = sorted({values.argmin(), values.argmax(), *np.flatnonzero(np.isin(times, list(self.ends_s)))})
         return replace(self, times=times[kept].tobytes(), values=values[kept].tobytes())
 
@@ -210,13 +212,15 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
         raise ValueError("samples are invalid")
     # The tail at a cut was folded without the samples before it, so it can have one that `append` would have ignored.
     in_order = times == np.maximum.accumulate(times)
-    times, values = times[in_order], values[in_order]
+    times = times[in_order]
+    values = values[in_order]
     breaks_s = sorted({break_s for tail in tails for break_s in tail.breaks_s if break_s >= times[0]})
     ends_s = {at_s: end_s for tail in tails for at_s, end_s in tail.ends_s.items()}
     if not ends_s:
         return times, values, breaks_s, {}
     is_last_copy = np.diff(times, append=np.inf) > 0
-    times, values = times[is_last_copy], values[is_last_copy]
+    times = times[is_last_copy]
+    values = values[is_last_copy]
     lasts_s = times[np.searchsorted(times, [*breaks_s, np.inf]) - 1].tolist()
     return times, values, breaks_s, {at_s: ends_s[at_s] for at_s in sorted(lasts_s) if at_s in ends_s}
 
@@ -299,12 +303,12 @@ class Series:
         breaks = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
         values = self.values[self._count - count :]
         return SeriesTail(
-            times.astype(_STORED_DTYPE).tobytes(),
-            values.astype(_STORED_DTYPE).tobytes(),
-            breaks,
-            self._period_s,
-            self.origin,
-            {at_s: end_s for at_s, end_s in self.ends_s.items() if at_s >= times[0]},
+            times=times.astype(_STORED_DTYPE).tobytes(),
+            values=values.astype(_STORED_DTYPE).tobytes(),
+            breaks_s=breaks,
+            period_s=self._period_s,
+            origin=self.origin,
+            ends_s={at_s: end_s for at_s, end_s in self.ends_s.items() if at_s >= times[0]},
         )
 
     @classmethod
@@ -420,7 +424,8 @@ class Series:
             del self._breaks_s[0]
 
     def _resize(self, capacity: int) -> None:
-        times, values = self.times_s, self.values
+        times = self.times_s
+        values = self.values
         self._capacity = min(capacity, self._limit)
         self._times, self._values, self._start = _buffer(self._capacity), _buffer(self._capacity), 0
         self._write(times, values)

@@ -31,7 +31,8 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     first = int(np.searchsorted(times, since_s, side="left"))
     if last - first < _MIN_TREND_SAMPLES:
         return None
-    passed_s, values = times[first:last] - times[first], lag.values[first:last]
+    passed_s = times[first:last] - times[first]
+    values = lag.values[first:last]
     if values[-1] == 0:
         return 0.0
     # The slope of the line that fits the samples best (least squares).

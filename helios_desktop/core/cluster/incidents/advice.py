@@ -52,7 +52,8 @@ def _fault_steps(
     fault: Fault, nodes: Sequence[str], clues: Sequence[Clue], state: ClusterState, time_text: TimeText
 ) -> list[Step]:
     """Return the advice for members with this fault; none for a cause that only another version knows."""
-    rule, over_ns = RULES.get(fault.cause), fault.until_ns
+    rule = RULES.get(fault.cause)
+    over_ns = fault.until_ns
     if rule is None:
         return []
     hosts = _find_hosts(state)
@@ -86,7 +87,8 @@ def _fault_steps(
 
 
 def _templates(rule: Rule, variant: Variant, votes: Votes | None, *, is_over: bool) -> list[Step]:
-    advice, review = variant.advice or rule.advice, variant.review or rule.review
+    advice = variant.advice or rule.advice
+    review = variant.review or rule.review
     if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
         advice = rule.advice_without_quorum
     return list(review if is_over and review is not None else advice)

@@ -52,7 +52,9 @@ class _Candidate:
     """A run of spans with the same cause and member."""
 
     def __init__(self, spans: Sequence[Span]) -> None:
-        self.spans, self.rule, self.node = spans, RULES[spans[0].cause], spans[0].node
+        self.spans = spans
+        self.rule = RULES[spans[0].cause]
+        self.node = spans[0].node
         self.since_ns = spans[0].since_ns
         self.until_ns = max(span.until_ns if span.is_past else max(span.until_ns, span.last_ns) for span in spans)
         self.held_s = sum(span.held_s for span in spans if not span.is_past)
@@ -95,7 +97,8 @@ def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault
     accounted = [found for found in causes if found.node or not found.rule.is_planned]
     for effect in sorted(effects, key=lambda effect: effect.rule.rank):
         if not _follows_from(effect, accounted if effect.held_s else [*causes, *accounted]):
-            counted, accounted = [*counted, effect], [*accounted, effect]
+            counted = [*counted, effect]
+            accounted = [*accounted, effect]
     explaining = [found for found in counted if found.rule.explains]
     named = [found for found in counted if not any(other.explains(found) for other in explaining)]
     lost = [found for found in named if found.spans[-1].is_lost and not found.is_lasting]
@@ -152,7 +155,8 @@ def _fault(found: _Candidate, symptoms: Iterable[_Candidate], lost: Iterable[_Ca
     ends_ns = [other.until_ns for other in before if first.is_lost and other.spans[-1].last_ns < first.found_ns]
     is_peak_kept = found.rule.scope is Scope.CAUSE
     measured = max(found.spans, key=lambda span: ((span.value or 0) if is_peak_kept else 0, span.last_ns))
-    is_lasting, since_ns = any(span.is_lasting for span in spans), max([first.since_ns, *ends_ns])
+    is_lasting = any(span.is_lasting for span in spans)
+    since_ns = max([first.since_ns, *ends_ns])
     return Fault(
         cause=found.rule.name,
         node=found.node,

@@ -38,7 +38,8 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     """
     if incident.over_ns is not None:
         return incident
-    writes, rises = tick.facts.writes.writes, tick.facts.state.writes.rises
+    writes = tick.facts.writes.writes
+    rises = tick.facts.state.writes.rises
     incident = replace(incident, saw_outage=incident.saw_outage or writes is Writes.STOPPED)
     if tick.is_exact:  # such ticks are not seconds
         return incident
@@ -55,13 +56,15 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 
     `votes` keeps the lowest number of voters that were left at any tick of the incident.
     """
-    facts, evidence = tick.facts, tick.facts.evidence
+    facts = tick.facts
+    evidence = tick.facts.evidence
     left = sum(not facts.members[node].is_lost for node in evidence.voters)
     # Members without a log may be down as well, unless there is a leader.
     is_known = not tick.is_exact or facts.leadership.exists or left < evidence.quorum
     if is_known and (incident.votes is None or left < incident.votes.left):
         incident = replace(incident, votes=Votes(left, len(evidence.voters), evidence.quorum))
-    old, new = tick.leader_before(incident.since_ns, incident.since_ns), facts.leadership.leader
+    old = tick.leader_before(incident.since_ns, incident.since_ns)
+    new = facts.leadership.leader
     if old and new and incident.nodes and not incident.is_planned:
         incident = replace(incident, new_leader=None if new == old else new)
     return _with_more(incident, _elections(incident, facts))
@@ -81,7 +84,8 @@ def _with_more(incident: Incident, found: Iterable[Clue]) -> Incident:
 
 
 def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
-    since_ns, known = incident.since_ns, {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
+    since_ns = incident.since_ns
+    known = {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
     for span in facts.state.leaderships[-20:]:
         if span.leader in known or (span.elected_ns or 0) < since_ns:
             continue

@@ -60,13 +60,17 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         last_ns: The current time if `is_open`; otherwise when the incident was last observed.
         is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is cut off at `last_ns`.
     """
-    is_open, is_over = is_open and not incident.is_closed, incident.over_ns is not None
+    is_open = is_open and not incident.is_closed
+    is_over = incident.over_ns is not None
     if is_open:
-        shown, until_ns = incident, incident.over_ns or last_ns
+        shown = incident
+        until_ns = incident.over_ns or last_ns
         state, sign = ("recovering", "≈ ") if is_over else ("ongoing", "")
     else:
-        shown, until_ns = incident.cut_off(last_ns), incident.lasted_until_ns(last_ns)
-        state, sign = "" if is_over else END_UNKNOWN, "" if is_over and incident.is_begin_seen else "> "
+        shown = incident.cut_off(last_ns)
+        until_ns = incident.lasted_until_ns(last_ns)
+        state = "" if is_over else END_UNKNOWN
+        sign = "" if is_over and incident.is_begin_seen else "> "
     since_ns = incident.since_ns
     has_duration = incident.title.has_duration or not (is_over or incident.is_countdown)
     what, outage = shown.clauses(shown.title.present if shown.over_ns is None else shown.title.past)

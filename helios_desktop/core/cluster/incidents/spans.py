@@ -42,7 +42,8 @@ class TickFindings:
     """
 
     def __init__(self, facts: Facts, findings: Iterable[Finding]) -> None:
-        self.facts, self.now_ns = facts, facts.now_ns
+        self.facts = facts
+        self.now_ns = facts.now_ns
         self.is_exact = facts.evidence.capabilities.has_hindsight
         self.spans: dict[tuple[object, ...], Span] = {}
         self.findings: list[tuple[Span, Finding]] = []
@@ -86,7 +87,8 @@ class TickFindings:
         )
 
     def _ended(self, span: Span) -> Span:
-        observed_ns, member = self._observed_ns(span, NS), self.facts.members.get(span.node)
+        observed_ns = self._observed_ns(span, NS)
+        member = self.facts.members.get(span.node)
         span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
         is_unreported = member is not None and member.reason is not None and member.reason.evidence is None
         was_just_found = self.now_ns - span.last_ns <= _UNSEEN_NS
@@ -104,7 +106,8 @@ class TickFindings:
         return tuple(span for span in latest.values() if self.now_ns - span.last_ns <= _REMEMBERED_NS)
 
     def _new_spans(self, finding: Finding) -> Iterator[Span]:
-        rule, now_ns = RULES[finding.cause], self.now_ns
+        rule = RULES[finding.cause]
+        now_ns = self.now_ns
         since_ns = now_ns if finding.since_ns is None else min(finding.since_ns, now_ns)
         lingers_ns = 0 if self.is_exact else finding.lingers_ns or rule.lingers_ns
         until_ns = now_ns - lingers_ns if finding.until_ns is None else finding.until_ns
@@ -160,7 +163,8 @@ class TickFindings:
         )
 
     def _ending(self, span: Span) -> Ending:
-        rule, state = RULES[span.cause], self.facts.state
+        rule = RULES[span.cause]
+        state = self.facts.state
         if rule.is_permanent:
             return Ending.EXPIRED
         if span.node != WHOLE_CLUSTER and span.node not in state.members:
@@ -171,7 +175,9 @@ class TickFindings:
 
     def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
         """Return whether the monitor watched before the finding began, and would have found it earlier."""
-        state, rule, since_ns = self.facts.state, RULES[finding.cause], finding.since_ns
+        state = self.facts.state
+        rule = RULES[finding.cause]
+        since_ns = finding.since_ns
         if self.is_exact:
             return since_ns is not None
         first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=self.now_ns)

@@ -107,7 +107,12 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
         text = phrase(some[0], is_present=is_present, is_timed=is_timed)
         for before, part in pairwise(some):
             is_later = part[0].since_ns - before[0].since_ns >= TOGETHER_NS and not is_present_part(part)
-            word = "then" if is_later else "and now" if is_present_part(part) > is_present_part(before) else "and"
+            if is_later:
+                word = "then"
+            elif is_present_part(part) > is_present_part(before):
+                word = "and now"
+            else:
+                word = "and"
             text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
         return text
 
@@ -137,7 +142,9 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
         is_timed: Include the duration if the faults are over.
         is_leader: Add "the leader" after the member's name.
     """
-    rule, nodes, is_in_turn = rule_of(part), nodes_of(part), _is_one_at_a_time(part)
+    rule = rule_of(part)
+    nodes = nodes_of(part)
+    is_in_turn = _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
     detail = max(part, key=lambda fault: fault.weight).detail
     if rule.is_planned and not nodes:  # each of them is another change

@@ -56,9 +56,13 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         reading: What the source's reader has found in the observation.
         observation: The observation that was read.
     """
-    now_ns, status = observation.received_ns, reading.report.status
-    capabilities, frame = reading.capabilities or before.capabilities, reading.frame
-    connection, traffic, freshness = before.connection, before.traffic, before.freshness
+    now_ns = observation.received_ns
+    status = reading.report.status
+    capabilities = reading.capabilities or before.capabilities
+    frame = reading.frame
+    connection = before.connection
+    traffic = before.traffic
+    freshness = before.freshness
     is_status = status is not None and status.observation is observation
     if observation.epoch != connection.epoch:
         connection = replace(connection, epoch=observation.epoch)
@@ -107,8 +111,11 @@ def _why_not_understood(reading: Reading[Any]) -> str:
 def _count(
     traffic: Traffic, reading: Reading[Any], observation: Observation, *, is_status: bool, has_topics: bool
 ) -> Traffic:
-    known, frame, now_ns = traffic.counters, reading.frame, observation.received_ns
-    by_type, body_type = known.by_type, None if frame is None else type(frame.body)
+    known = traffic.counters
+    frame = reading.frame
+    now_ns = observation.received_ns
+    by_type = known.by_type
+    body_type = None if frame is None else type(frame.body)
     if frame is not None:
         name = "malformed" if reading.is_malformed else frame.type
         if name not in by_type and len(by_type) >= MAX_MESSAGE_TYPES:
@@ -128,7 +135,12 @@ def _count(
     if frame is None and has_topics:
         return replace(traffic, counters=counters)  # it only stands in for a message
     # The statuses of a source that is polled count as those of a subscription.
-    topic = topic_of(frame.type) if frame is not None else Topic.STATUS if is_status else None
+    if frame is not None:
+        topic = topic_of(frame.type)
+    elif is_status:
+        topic = Topic.STATUS
+    else:
+        topic = None
     topics = traffic.topics
     if topic is not None:
         seen = topics[topic]
@@ -235,14 +247,32 @@ def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
         node: The node that the gap's server observes; "" if unknown.
         observation: What ended the gap. It gives the event its time.
     """
-    return Event("gap", observation.received_ns, "", gap.observer, node, gap, observation, (observation,))
+    return Event(
+        type="gap",
+        at_ns=observation.received_ns,
+        timestamp="",
+        observer=gap.observer,
+        node=node,
+        body=gap,
+        observation=observation,
+        evidence=(observation,),
+    )
 
 
 def slow_link_event(observer: ObserverState, node: str, observation: Observation) -> Event:
     """Return the `connection_slow` event for an observer that `observation` has made late. `node` is "" if unknown."""
     detail = observer.connection.detail or f"the link is slow, and a ping took {age_text(observer.traffic.rtt_ns or 0)}"
-    body = ConnectionEvent(Phase.LIVE, Cause.SLOW_LINK, detail, 0, None)
-    return Event("connection_slow", observation.received_ns, "", observer.name, node, body, observation, (observation,))
+    body = ConnectionEvent(phase=Phase.LIVE, cause=Cause.SLOW_LINK, detail=detail, attempt=0, retry_at_ns=None)
+    return Event(
+        type="connection_slow",
+        at_ns=observation.received_ns,
+        timestamp="",
+        observer=observer.name,
+        node=node,
+        body=body,
+        observation=observation,
+        evidence=(observation,),
+    )
 
 
 def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
@@ -311,7 +341,8 @@ def gaps_after(
         The new `ClusterState.gaps`, and the gaps that the observation has ended.
     """
     now_ns = observation.received_ns
-    gaps, ended = state.gaps, None
+    gaps = state.gaps
+    ended = None
     awaits_resume = after.connection.phase is Phase.LIVE and reading.may_resume
     if before.connection.phase is not after.connection.phase and not awaits_resume:
         gaps, ended = _gaps_after_phase_change(state, before, after, observation)
@@ -329,7 +360,8 @@ def _gaps_after_phase_change(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> tuple[Gaps, Gap | None]:
     """Open a gap when a connection is lost or cannot be made, and end it when it is live again."""
-    gaps, now_ns = state.gaps, observation.received_ns
+    gaps = state.gaps
+    now_ns = observation.received_ns
     if after.connection.phase in RECEIVING:
         return end_gap(gaps, now_ns, after.name, "disconnected")
     if _open_gap(gaps, after.name, "disconnected", None) is not None:
@@ -365,7 +397,8 @@ def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int =
     The result is False if the connection is not live, or the gateway reports that its
     node is stopped.
     """
-    topic, opened_ns = observer.traffic.topics[Topic.STATUS], observer.connection.opened_ns
+    topic = observer.traffic.topics[Topic.STATUS]
+    opened_ns = observer.connection.opened_ns
     if not (_expects_status(observer) and topic.requested) or opened_ns is None:
         return False
     return now_ns - max(opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
@@ -392,6 +425,7 @@ def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
         return Cause.NONE
     if has_timed_out:
         return Cause.STATUS_TIMED_OUT
-    last_ns, opened_ns = observer.freshness.last_status_ns, observer.connection.opened_ns
+    last_ns = observer.freshness.last_status_ns
+    opened_ns = observer.connection.opened_ns
     has_status = last_ns is not None and opened_ns is not None and last_ns >= opened_ns
     return Cause.STATUS_BY_REST if has_status and not observer.freshness.is_stale else Cause.NO_STATUS

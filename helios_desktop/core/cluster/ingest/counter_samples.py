@@ -42,7 +42,9 @@ def sample_reported(before: ObserverState, after: ObserverState, now_ns: EpochNs
 
 
 def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
-    previous, status, last = before.report.status, after.report.status, after.commit_sample
+    previous = before.report.status
+    status = after.report.status
+    last = after.commit_sample
     index = None if status is None else status.value.commit_index
     if index is None:
         return replace(after, commit_sample=None)

@@ -36,7 +36,8 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
         The body, and what is still missing, which a later status may add: "term", "address" or "".
     """
     if type(body) is StateChange:
-        old, known = body.old_state, observer.report.role
+        old = body.old_state
+        known = observer.report.role
         is_running = observer.report.stopped is None
         if not old and known is not None and is_running and known.value is not role_of(body.new_state):
             old = known.value.value.capitalize()
@@ -161,7 +162,8 @@ def _key(event: Event) -> PendingKey | None:
 
 def _is_same_change(earlier: Event, event: Event) -> bool:
     """Return whether two events with the same key report one change."""
-    old, new = earlier.body, event.body
+    old = earlier.body
+    new = event.body
     if earlier.is_derived is event.is_derived:
         # Two pushes from one node are two changes, but every member pushes the same membership change.
         sources = [observation.observer for observation in (earlier.observation, *earlier.evidence)]

@@ -34,7 +34,8 @@ def inferred(event_type: str, node: str, body: Fact, observation: Observation, b
     evidence = [observation] if before is None or before is observation else [before, observation]
     evidence.sort(key=_received_ns)
     after_ns = evidence[0].received_ns if len(evidence) > 1 else None
-    at_ns, observer = observation.received_ns, observation.observer
+    at_ns = observation.received_ns
+    observer = observation.observer
     return Event(event_type, at_ns, "", observer, node, body, observation, tuple(evidence), after_ns)
 
 
@@ -56,7 +57,7 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
     if last is None or observation.received_ns - last.received_ns < SUSPENDED_AFTER_NS:
         return None
     body = MonitorSuspended(last.received_ns, observation.received_ns)
-    return inferred("monitor_suspended", "", body, observation, last)
+    return inferred(event_type="monitor_suspended", node="", body=body, observation=observation, before=last)
 
 
 def clock_changed(observation: Observation) -> Event | None:
@@ -65,7 +66,11 @@ def clock_changed(observation: Observation) -> Event | None:
         change = clock_change(observation)
     except MsgspecError:
         return None
-    return None if change is None else inferred("clock_changed", "", change, observation, None)
+    return (
+        None
+        if change is None
+        else inferred(event_type="clock_changed", node="", body=change, observation=observation, before=None)
+    )
 
 
 def status_timeout(observer: ObserverState, observation: Observation) -> Event | None:
@@ -107,7 +112,9 @@ def from_report(
         observation: What changed the report.
         is_push: The server pushed the observation as an event, so no change of role, snapshot or metrics is inferred.
     """
-    node, old, new = after.node, before.report, after.report
+    node = after.node
+    old = before.report
+    new = after.report
     if node is None:
         return []
     twins = [other for other in state.observers.values() if other.node == node and other.name != after.name]
@@ -139,10 +146,13 @@ def from_report(
 def _state_change(
     node: str, old: MemberReport, after: ObserverState, others: Sequence[MemberReport], observation: Observation
 ) -> Iterator[Event]:
-    last, new, text = old.last_report, after.report, after.capabilities.role_text
+    last = old.last_report
+    new = after.report
+    text = after.capabilities.role_text
     if old.role is None or new.role is None or last is None or old.stopped is not None:
         return
-    old_role, new_role = old.role.value, new.role.value
+    old_role = old.role.value
+    new_role = new.role.value
     if old_role is new_role or Role.UNKNOWN in {old_role, new_role}:
         return
     roles = (report.role for report in others if report.role is not None)
@@ -166,7 +176,7 @@ def _new_snapshot(
     if (new.snapshot.value.index or 0) > max(0, *known):
         # The Go gateway repeats the snapshot in every status, so the last status can be the newer evidence.
         last = max(old.snapshot.observation, old.status.observation, key=_received_ns)
-        yield inferred("snapshot", node, new.snapshot.value, observation, last)
+        yield inferred(event_type="snapshot", node=node, body=new.snapshot.value, observation=observation, before=last)
 
 
 def _changed_metrics(
@@ -184,7 +194,13 @@ def _changed_metrics(
     changed = {name: metric for name, metric in metrics.items() if known.get(name) != _content(metric)}
     removed = tuple(sorted(known.keys() - metrics.keys()))
     if changed or removed:
-        yield inferred("custom_metrics", node, CustomMetrics(changed, removed=removed), observation, last.observation)
+        yield inferred(
+            event_type="custom_metrics",
+            node=node,
+            body=CustomMetrics(changed, removed=removed),
+            observation=observation,
+            before=last.observation,
+        )
 
 
 def _content(metric: Metric) -> tuple[object, ...]:
@@ -207,7 +223,8 @@ def _restart(
 def _crash(
     node: str, old: MemberReport, new: MemberReport, others: Sequence[MemberReport], observation: Observation
 ) -> Iterator[Event]:
-    old_crashes, new_crashes = _crashes(old), _crashes(new)
+    old_crashes = _crashes(old)
+    new_crashes = _crashes(new)
     if old.uptime is None or old_crashes is None or new_crashes is None:
         return
     if new_crashes > old_crashes and all(_crashes(report) != new_crashes for report in others):

@@ -36,7 +36,8 @@ def next_mean(known: IntervalMean, old: Stats | None, new: Stats, now_ns: EpochN
     digits = next((n for n in range(_MAX_DIGITS) if round(new.avg_value_ms, n) == new.avg_value_ms), _MAX_DIGITS)
     if old is None or not 0 < old.count <= new.count:  # a lower count can be a reset
         return IntervalMean(min(known.fits, 0), digits)
-    digits, calls = max(digits, known.digits), new.count - old.count
+    digits = max(digits, known.digits)
+    calls = new.count - old.count
     if new.min_value_ms > old.min_value_ms or new.max_value_ms < old.max_value_ms:
         return IntervalMean(_REFUTED, digits)
     if not calls:
@@ -60,7 +61,8 @@ def mean_text(observer: ObserverState, rpc: str) -> str:
         observer: The server whose latency messages give the mean.
         rpc: The kind of RPC as the server names it, such as `append_entries`.
     """
-    mean, latency = observer.interval_means.get(rpc, IntervalMean()), observer.report.latency
+    mean = observer.interval_means.get(rpc, IntervalMean())
+    latency = observer.report.latency
     new = None if latency is None else (latency.value.aggregated or {}).get(rpc)
     if new is None or mean.earlier is None or mean.mean_ms is None:
         return ""

@@ -45,9 +45,12 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
         return observer, []
     if any(peer.aggregated and peer.last_contact_unix is not None for peer in (latency.value.peers or {}).values()):
         return observer, []
-    levels, events, node = dict(observer.latency_levels), [], observer.node or observer.name
+    levels = dict(observer.latency_levels)
+    events = []
+    node = observer.node or observer.name
     for rpc, stats in (latency.value.aggregated or {}).items():
-        level, mean = levels.get(rpc, LatencyLevel()), observer.interval_means.get(rpc, IntervalMean())
+        level = levels.get(rpc, LatencyLevel())
+        mean = observer.interval_means.get(rpc, IntervalMean())
         # An average since the start stays high long after a spike, so it cannot stand in for a missing mean.
         has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
         value_ms = mean.mean_ms if has_totals else stats.avg_value_ms
@@ -65,7 +68,8 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
     Returns:
         The observer, which is the same object if no rise ended, and one event per rise that ended.
     """
-    levels, events = dict(observer.latency_levels), []
+    levels = dict(observer.latency_levels)
+    events = []
     for rpc, level in observer.latency_levels.items():
         if level.rise is None:
             continue
@@ -84,7 +88,7 @@ def _next_level(
         is_known = len(level.usual_ms) >= (1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES)
         if not is_known or value_ms < _threshold_ms(usual_ms := median(level.usual_ms)):
             return replace(level, usual_ms=(*level.usual_ms[1 - _KEPT_VALUES :], value_ms)), None
-        rise = LatencyRise(node, rpc, value_ms, usual_ms, now_ns)
+        rise = LatencyRise(node_id=node, rpc=rpc, peak_ms=value_ms, usual_ms=usual_ms, since_ns=now_ns)
     elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # so that values near the threshold are one rise
         return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
     elif value_ms <= rise.peak_ms:
@@ -99,4 +103,7 @@ def _threshold_ms(usual_ms: float) -> float:
 
 def _event(rise: LatencyRise, observer: ObserverState, observation: Observation) -> Event:
     event_type = "latency_rise" if rise.until_ns is None else "latency_rise_ended"
-    return replace(inferred(event_type, observer.node or "", rise, observation, None), observer=observer.name)
+    return replace(
+        inferred(event_type=event_type, node=observer.node or "", body=rise, observation=observation, before=None),
+        observer=observer.name,
+    )

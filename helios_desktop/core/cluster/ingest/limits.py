@@ -33,7 +33,8 @@ def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
         reading: The new reading. With too many members or alarms, it is marked as malformed and gets `before` as its
             report.
     """
-    frame, report = reading.frame, reading.report
+    frame = reading.frame
+    report = reading.report
     change = frame.body if frame is not None and type(frame.body) is PeerChange else None
     if frame is not None and change is not None and not _are_safe([change.peer_id, change.peer_address or ""]):
         reading = replace(reading, frame=replace(frame, body=_safe_change(change)))
@@ -53,7 +54,8 @@ def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
 def _fitting(table: CustomMetrics) -> CustomMetrics:
     """Return the table without its largest metrics."""
     sizes = {name: metric_bytes(name, metric) for name, metric in table.metrics.items()}
-    kept, size = dict(table.metrics), sum(sizes.values())
+    kept = dict(table.metrics)
+    size = sum(sizes.values())
     for name in sorted(sizes, key=sizes.__getitem__, reverse=True):
         if size > MAX_METRICS_BYTES:
             size -= sizes[name]
@@ -100,13 +102,15 @@ def _with_safe_names(before: MemberReport, report: MemberReport) -> MemberReport
         report = replace(report, status=replace(report.status, value=status), statuses=(*report.statuses[:-1], status))
     if report.members is not None and report.members is not before.members:
         members = tuple(sorted(map(_safe_member, report.members.value), key=lambda member: member.id))
-        known, observation = before.members, report.members.observation
+        known = before.members
+        observation = report.members.observation
         is_known = known is not None and (known.value, known.observation.epoch) == (members, observation.epoch)
         report = replace(report, members=known if is_known else Sourced(members, observation))
     if report.contacts is not None and report.contacts is not before.contacts:
         report = replace(report, contacts=replace(report.contacts, value=_safe_keys(report.contacts.value)))
     if report.latency is not None and report.latency is not before.latency:
-        peers, by_rpc = report.latency.value.peers, report.latency.value.aggregated
+        peers = report.latency.value.peers
+        by_rpc = report.latency.value.aggregated
         latency = replace(
             report.latency.value, peers=peers and _safe_keys(peers), aggregated=by_rpc and _safe_keys(by_rpc)
         )

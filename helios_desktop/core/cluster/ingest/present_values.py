@@ -38,7 +38,8 @@ def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency
 
     A latency is also outdated if the node has since become a follower, which sends no RPCs.
     """
-    latency, role = observer.report.latency, observer.report.role
+    latency = observer.report.latency
+    role = observer.report.role
     if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
         return None
     return latency if latency.at_ns >= _unbroken_since_ns(observer, latency, now_ns) else None
@@ -63,7 +64,8 @@ def present_metric(state: ClusterState, observer: ObserverState, name: str) -> S
 
 def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str, Metric]:
     """Return all custom metrics of a server that still hold, by name."""
-    table, since_ns = observer.report.metrics, metrics_valid_since_ns(state, observer)
+    table = observer.report.metrics
+    since_ns = metrics_valid_since_ns(state, observer)
     if table is None or table.at_ns < since_ns:
         return {}
     ended = {name for name, at_ns in observer.report.lacking_metrics_ns.items() if at_ns < since_ns}
@@ -73,7 +75,8 @@ def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str
 
 def _unbroken_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
     """Return since when the same process would have reported each change to us; infinity if it would not now."""
-    connection, report = observer.connection, observer.report
+    connection = observer.connection
+    report = observer.report
     if connection.phase not in CONNECTED or report.stopped is not None:
         return math.inf
     # A gateway can outlive its node. Only the missing statuses show that.

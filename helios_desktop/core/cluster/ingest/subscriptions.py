@@ -35,7 +35,8 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
     """
     if not state.off_spans:
         return None
-    since_ns, resumed_ns = off_since_ns(state, Topic.STATUS), status_resumed_ns(state)
+    since_ns = off_since_ns(state, Topic.STATUS)
+    resumed_ns = status_resumed_ns(state)
     observers = observers_by_node(state.observers.values())
     members = {node: MemberHealth(node, role=_pushed_role(observers.get(node))) for node in state.members}
     if since_ns is not None:
@@ -57,7 +58,8 @@ def _pushed_role(observer: ObserverState | None) -> Role:
     """Return the role that a node last reported, if each change since then would have been pushed."""
     if observer is None or observer.report.role is None or observer.report.stopped is not None:
         return Role.UNKNOWN
-    changes, opened_ns = observer.traffic.topics[Topic.STATE_CHANGES], observer.connection.opened_ns
+    changes = observer.traffic.topics[Topic.STATE_CHANGES]
+    opened_ns = observer.connection.opened_ns
     is_pushed = observer.capabilities.pushes_changes and changes.requested
     if not is_pushed or opened_ns is None or observer.report.reported_ns < max(opened_ns, changes.resumed_ns):
         return Role.UNKNOWN
@@ -79,14 +81,26 @@ def after_subscribe(
     Returns:
         The new state, and one event per topic that changed.
     """
-    spans, now_ns = state.off_spans, observation.received_ns
+    spans = state.off_spans
+    now_ns = observation.received_ns
     changed: list[Gap] = []
     for topic in Topic:
         if topic in topics:
-            spans, ended = end_gap(spans, now_ns, "", "topic_off", topic)
+            spans, ended = end_gap(gaps=spans, now_ns=now_ns, observer="", cause="topic_off", topic=topic)
             changed += [] if ended is None else [ended]
         elif off_since_ns(state, topic) is None:
             changed.append(Gap("", "topic_off", now_ns, topic=topic))
             spans = add_gap(spans, changed[-1])
-    events = [Event("subscription", now_ns, "", observation.observer, "", span, observation) for span in changed]
+    events = [
+        Event(
+            type="subscription",
+            at_ns=now_ns,
+            timestamp="",
+            observer=observation.observer,
+            node="",
+            body=span,
+            observation=observation,
+        )
+        for span in changed
+    ]
     return replace(state, off_spans=spans), events

@@ -103,10 +103,12 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
     """
     recent = facts.state.recent_findings
     for lost in (span for span in recent if span.is_lost and facts.now_ns - span.last_ns < CALM_NS):
-        node, observer = lost.node, facts.evidence.valid.get(lost.node)
+        node = lost.node
+        observer = facts.evidence.valid.get(lost.node)
         if observer is None or observer.report.started_ns is None or not is_back(facts, node):
             continue
-        started, opened_ns = observer.report.started_ns, observer.connection.opened_ns or facts.now_ns
+        started = observer.report.started_ns
+        opened_ns = observer.connection.opened_ns or facts.now_ns
         # An uptime can be in whole seconds.
         has_run = started.at_ns >= max(opened_ns, lost.last_ns - NS) and started.value < lost.since_ns - NS
         others = [span for span in recent if span.node == node and span is not lost and span.last_ns > lost.since_ns]
@@ -137,9 +139,11 @@ def _proved_cause(lost: Span, observer: ObserverState, others: Sequence[Span]) -
 def standing_index_clues(facts: Facts, kind: str) -> tuple[Clue, ...]:
     """Return, as a clue of the rule `kind`, the latest status of a member whose commit index stands still, if any."""
     for node, observer in facts.evidence.valid.items():
-        latest, standing = observer.report.status, unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")
+        latest = observer.report.status
+        standing = unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")
         if latest is not None and len(standing) > 1 and latest.value.commit_index is not None:
-            role, index = facts.state.role_text(latest.value.role), count_text(latest.value.commit_index)
+            role = facts.state.role_text(latest.value.role)
+            index = count_text(latest.value.commit_index)
             text = f"{node} is {role}; its commit index is still {index}."
             waited_s = (latest.at_ns - (facts.outage_since_ns or facts.now_ns)) // NS
             return (Clue(kind=kind, text=text, message=latest.observation, value=waited_s),)

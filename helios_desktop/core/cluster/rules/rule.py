@@ -355,7 +355,8 @@ class Rule:
 
     def _logged_clues(self, proved: ProvedCondition) -> tuple[Clue, ...]:
         """Return a clue for the two best lines that show it, and a mark for each member that is lost."""
-        node, value = proved.nodes[0] if len(proved.nodes) == 1 else "", proved.value or 0
+        node = proved.nodes[0] if len(proved.nodes) == 1 else ""
+        value = proved.value or 0
         kind = f"{self.name}:{proved.variant}" if proved.variant else self.name
         first = Clue(kind=kind, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value)
         related = replace(first, kind=f"{self.name}:2", node="", text="A related line:")

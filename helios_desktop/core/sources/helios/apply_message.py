@@ -59,7 +59,9 @@ def apply_status(
             ours.
         is_unled: If the status names no leader, the node has none. Some servers never name one.
     """
-    role, peers, (after_ns, offset_ns) = role_of(status.state), status.peer_details, times_ns
+    role = role_of(status.state)
+    peers = status.peer_details
+    (after_ns, offset_ns) = times_ns
     leader = None if role is Role.CANDIDATE else status.leader_id
     has_leader = None
     if leader is not None or role is Role.LEADER:
@@ -78,7 +80,8 @@ def apply_status(
         log_end=None if status.indices is None else status.indices.last_log,
         match_indices={peer.id: peer.match_index for peer in peers if peer.match_index is not None},
     )
-    by_peer, is_first = latency_by_peer(status), report.status is None
+    by_peer = latency_by_peer(status)
+    is_first = report.status is None
     report = with_status(_apply_go_parts(report, status, by_peer, observation), position, observation)
     report = _with_other_role(report, status.state)
     if by_peer:
@@ -96,7 +99,8 @@ def apply_status(
         *position.match_indices,
     }
     addresses[status.node_id] = ""
-    listed, known = tuple(ListedMember(*member) for member in sorted(addresses.items())), report.members
+    listed = tuple(ListedMember(*member) for member in sorted(addresses.items()))
+    known = report.members
     if known is None or known.value != listed or known.observation.epoch != observation.epoch:
         known = Sourced(listed, observation)
     return replace(report, node=status.node_id, members=known, lists_itself_twice=is_twice, hides_members=False)
@@ -123,10 +127,12 @@ def apply_contacts(
     """
     if report.role is None or report.role.value not in _RPC_SENDERS:
         return report if report.contacts is None else replace(report, contacts=None)
-    contacts, known = {}, {} if report.contacts is None else report.contacts.value
+    contacts = {}
+    known = {} if report.contacts is None else report.contacts.value
     by_rpc = _latency_by_rpc(report.latency, observation.received_ns)
     for name, peer in peers.items():
-        last_s, before = peer.last_contact_unix, known.get(name, Contact())
+        last_s = peer.last_contact_unix
+        before = known.get(name, Contact())
         contact = _with_errors(before, peer, report.role.at_ns, observation.received_ns)
         if last_s is None:
             contacts[name] = contact
@@ -142,7 +148,8 @@ def apply_contacts(
 
 def _with_errors(before: Contact, peer: PeerLatency, role_ns: int, now_ns: int) -> Contact:
     # `reachable` stays false when refusals give way to silence. Only a rising count shows that they continue.
-    errors, answered_ns = peer.consecutive_errors or 0, max(role_ns, before.contact_ns or 0, before.refused_ns or 0)
+    errors = peer.consecutive_errors or 0
+    answered_ns = max(role_ns, before.contact_ns or 0, before.refused_ns or 0)
     is_refused = errors > before.errors and now_ns - answered_ns < _TIMED_OUT_NS
     refused_ns = now_ns if is_refused else before.refused_ns
     return Contact(is_failing=peer.reachable is False, errors=errors, refused_ns=refused_ns)
@@ -155,7 +162,13 @@ def _with_counts(
     stats = peer.aggregated
     if stats is None:
         return ()
-    new = RequestCounts(now_ns, stats.count, stats.error_count or 0, _typical_ms(entries or stats), stats.min_value_ms)
+    new = RequestCounts(
+        at_ns=now_ns,
+        answered=stats.count,
+        failed=stats.error_count or 0,
+        typical_ms=_typical_ms(entries or stats),
+        fastest_ms=stats.min_value_ms,
+    )
     last = known[-1] if known else None
     if last is None or new.answered < last.answered or new.failed < last.failed:
         return (new,)
@@ -206,9 +219,11 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
             does not mention keep their earlier time.
         observation: The frame or response that contained the metrics.
     """
-    known, lacking_ns = report.metrics, {}
+    known = report.metrics
+    lacking_ns = {}
     if known is not None and not metrics.is_complete:
-        new, removed = metrics.metrics, set(metrics.removed)
+        new = metrics.metrics
+        removed = set(metrics.removed)
         merged = [
             (name, metric)
             for name, metric in (known.value.metrics | new).items()
@@ -234,7 +249,9 @@ def _apply_go_parts(
     report: MemberReport, status: Status, by_peer: dict[str, PeerLatency], observation: Observation
 ) -> MemberReport:
     """Apply the parts that only the Go gateway puts into a status; return the same object if there are none."""
-    latency, uptime, snapshot = report.latency, report.uptime, report.snapshot
+    latency = report.latency
+    uptime = report.uptime
+    snapshot = report.snapshot
     if by_peer:
         last = report.status
         is_mix = last is not None and latency is not None and latency.observation is last.observation

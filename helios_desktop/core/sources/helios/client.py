@@ -83,7 +83,8 @@ class _CountingProtocol(asyncio.Protocol):
     """Stands before aiohttp's protocol, which reports only whole messages."""
 
     def __init__(self, protocol: Any, on_bytes: Callable[[int], None]) -> None:
-        self._protocol, self._on_bytes = protocol, on_bytes
+        self._protocol = protocol
+        self._on_bytes = on_bytes
         for name in ("connection_lost", "eof_received", "pause_writing", "resume_writing"):
             setattr(self, name, getattr(protocol, name))
 
@@ -326,7 +327,8 @@ class GatewayClient:
 
     def _failure_of(self, response: aiohttp.ClientResponse, body: str) -> Failure:
         """Return the failure for a response that is not the expected one. Of a web page, it has the title."""
-        status, wait_s = response.status, parse_retry_after(response.headers)
+        status = response.status
+        wait_s = parse_retry_after(response.headers)
         if status in _BACKEND_DOWN:
             self._http.drop_cookies()
         if response.method == hdrs.METH_POST:

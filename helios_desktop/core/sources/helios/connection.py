@@ -158,7 +158,8 @@ class Connection:
         if scheduled is not None and now_ns >= scheduled.at_ns:
             self._emit(self._scheduler.start(scheduled.call, self._tokens.token, now_ns))
         self._announce_missing_data()
-        effects, self._effects = tuple(self._effects), []
+        effects = tuple(self._effects)
+        self._effects = []
         return effects
 
     def accept_frame(self, epoch: int, now_ns: EpochNs) -> bool:
@@ -224,7 +225,8 @@ class Connection:
             case SetSubscription(topics):
                 self._subscribe(topics)
             case Poll(calls, histograms):
-                self._scheduler.calls, self._scheduler.histograms = calls, histograms
+                self._scheduler.calls = calls
+                self._scheduler.histograms = histograms
 
     def _connect(self, now_ns: int) -> None:
         if self.phase is Phase.LIVE and self._rejected_login is not None:

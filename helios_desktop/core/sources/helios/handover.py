@@ -69,7 +69,8 @@ class Handover:
         message = self._read(text)
         if not self._waiting:
             # A gateway greets a socket with its state, which can be older than all that the old socket brought since.
-            message, self._until_ns = message._replace(number=0), now_ns + _MAX_LAG_NS
+            message = message._replace(number=0)
+            self._until_ns = now_ns + _MAX_LAG_NS
         self._waiting.append((message, text))
         self.waiting_bytes += len(text) + _OVERHEAD_BYTES
 

@@ -200,7 +200,9 @@ def _read_frame(
     memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]
 ) -> Reading[Memory]:
     message = decode(observation.text)
-    body, is_resumed, has_simulation_ended = message.body, None, False
+    body = message.body
+    is_resumed = None
+    has_simulation_ended = False
     if memory.previous_seq is not None:
         is_resumed = message.prev == memory.previous_seq and message.boot == memory.boot
         memory = replace(memory, previous_seq=None)
@@ -209,10 +211,12 @@ def _read_frame(
         report = replace(report, latency=None, uptime=None, snapshot=None, metrics=None, contacts=None)
         if message.simulated and is_resumed is not None:
             has_simulation_ended = all(other.ended_boot != memory.boot for other in others)
-            memory, report = replace(memory, ended_boot=memory.boot), MemberReport(report.node)
+            memory = replace(memory, ended_boot=memory.boot)
+            report = MemberReport(report.node)
     is_repeated = type(body) in PUSHED and _fingerprint(observation.text) in memory.recent_pushes
     is_old = is_repeated or _is_stale(memory, report, message, observation)
-    lost, missed = _lost_before(memory, message), _missed_statuses(memory, report, body, observation)
+    lost = _lost_before(memory, message)
+    missed = _missed_statuses(memory, report, body, observation)
     rtt_ns = offset_ns = None
     if type(body) is Pong and memory.pings_ns:
         memory, offset_ns = _apply_pong(memory, observation.received_ns, message.timestamp)
@@ -311,21 +315,25 @@ def _is_stale(memory: Memory, report: MemberReport, message: DecodedFrame, obser
 
     After a reconnect nothing is stale: another process may answer there, with another clock.
     """
-    body, last = message.body, report.status
+    body = message.body
+    last = report.status
     if type(body) not in _ORDERED or last is None or last.observation.epoch != observation.epoch:
         return False
     if message.seq is not None and memory.seq is not None and message.boot == memory.boot:
         return message.seq < memory.seq
-    before, after = memory.status_timestamp, message.timestamp
+    before = memory.status_timestamp
+    after = message.timestamp
     # Up to the second, timestamps in UTC sort like the times.
     if after == before or (after[:19] > before[:19] and after[-1:] == before[-1:] == "Z"):
         return False
-    sent_before_ns, sent_ns = parse_timestamp(before), parse_timestamp(after)
+    sent_before_ns = parse_timestamp(before)
+    sent_ns = parse_timestamp(after)
     if sent_before_ns is None or sent_ns is None or sent_ns >= sent_before_ns:
         return False
     if isinstance(body, Status):
         # If the server's clock was set back, the uptime still rose.
-        uptime_before_ns, uptime_after_ns = _uptime_ns(memory.status), _uptime_ns(body)
+        uptime_before_ns = _uptime_ns(memory.status)
+        uptime_after_ns = _uptime_ns(body)
         if uptime_before_ns is not None and uptime_after_ns is not None:
             return uptime_after_ns <= uptime_before_ns
     # A message that was overtaken arrives right behind the other one.
@@ -345,7 +353,8 @@ def _is_stale_response(memory: Memory, report: MemberReport, body: Body, observa
         return False
     if safe_name(body.node_id) != report.node:
         return True  # a load balancer has passed the request to another node
-    before_ns, after_ns = _uptime_ns(memory.status), _uptime_ns(body)
+    before_ns = _uptime_ns(memory.status)
+    after_ns = _uptime_ns(body)
     return before_ns is not None and after_ns is not None and after_ns < before_ns
 
 
@@ -367,7 +376,9 @@ def _apply_pong(memory: Memory, now_ns: int, timestamp: str) -> tuple[Memory, in
     On a slow link several pings are under way, and some can go unanswered. A pong belongs to the last one that was sent
     before the pong was made, or else to the oldest.
     """
-    server_ns, known_ns, error_ns = parse_timestamp(timestamp), memory.clock_offset_ns, memory.offset_error_ns
+    server_ns = parse_timestamp(timestamp)
+    known_ns = memory.clock_offset_ns
+    error_ns = memory.offset_error_ns
     rounding_ns = 0 if "." in timestamp else NS
     made_ns = now_ns if server_ns is None or known_ns is None else server_ns + rounding_ns - known_ns + error_ns
     answered = max(1, bisect_right(memory.pings_ns, made_ns))
@@ -376,7 +387,8 @@ def _apply_pong(memory: Memory, now_ns: int, timestamp: str) -> tuple[Memory, in
     if server_ns is None:
         return replace(memory, clock_offset_ns=None), None
     lowest_ns = server_ns - now_ns
-    highest_ns, offset_ns = lowest_ns + rtt_ns + rounding_ns, lowest_ns + rtt_ns // 2
+    highest_ns = lowest_ns + rtt_ns + rounding_ns
+    offset_ns = lowest_ns + rtt_ns // 2
     if known_ns is None or rtt_ns < NS or not lowest_ns - error_ns <= known_ns <= highest_ns + error_ns:
         memory = replace(memory, clock_offset_ns=offset_ns, offset_error_ns=highest_ns - offset_ns)
     return memory, min(max(lowest_ns, 0), highest_ns)
@@ -436,12 +448,15 @@ def _apply_status(
 ) -> tuple[Memory, MemberReport]:
     if before.node not in {None, safe_name(status.node_id)}:
         before = MemberReport()
-    now_ns, sent_ns = observation.received_ns, parse_timestamp(timestamp)
-    after_ns, offset_ns = _earliest_ns(memory, sent_ns, now_ns), _offset_ns(memory, sent_ns, now_ns)
+    now_ns = observation.received_ns
+    sent_ns = parse_timestamp(timestamp)
+    after_ns = _earliest_ns(memory, sent_ns, now_ns)
+    offset_ns = _offset_ns(memory, sent_ns, now_ns)
     report = apply_status(before, status, observation, (after_ns, offset_ns), is_unled=memory.is_unled)
     uptime_ns = _uptime_ns(status)
     if uptime_ns is not None:
-        last, restart = memory.status, None
+        last = memory.status
+        restart = None
         # The process and the gateway's uptime tracker have different clocks, so both values must come from one.
         if (
             last is not None
@@ -465,7 +480,9 @@ def _apply_status(
 def _apply_uptime(
     memory: Memory, before: MemberReport, uptime: Uptime, observation: Observation
 ) -> tuple[Memory, MemberReport]:
-    report, old, uptime_ns = replace(before, uptime=Sourced(uptime, observation)), before.uptime, uptime.current_ns
+    report = replace(before, uptime=Sourced(uptime, observation))
+    old = before.uptime
+    uptime_ns = uptime.current_ns
     restart = _restart_by_sessions(before, report)
     # The responses of a Go gateway come from another clock than its statuses, and may arrive late.
     if uptime_ns is None or (memory.is_go_gateway and restart is None):
@@ -492,7 +509,8 @@ def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, obser
 
 
 def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart | None:
-    old, new = before.uptime, after.uptime
+    old = before.uptime
+    new = after.uptime
     if old is None or new is None or old.value.total_sessions is None:
         return None
     if (new.value.total_sessions or 0) <= old.value.total_sessions:
@@ -503,7 +521,8 @@ def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart |
 def _with_start(
     report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
 ) -> MemberReport:
-    known, old = report.restart, report.started_ns
+    known = report.restart
+    old = report.started_ns
     started_ns = max(0, observation.received_ns - max(0, uptime_ns))
     # It started after the last connection had reported its uptime, in whichever kind of message.
     has_reconnected = old is not None and old.observation.epoch != observation.epoch

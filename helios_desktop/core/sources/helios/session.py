@@ -380,7 +380,8 @@ class HeliosSession:
                 case Refresh(refresh_token=refresh_token):
                     token = await gateway.refresh(refresh_token)
         except CallError as error:
-            cause, detail = error.failure.cause, error.failure.detail
+            cause = error.failure.cause
+            detail = error.failure.detail
             # The next path is tried after a 404, and the password after a refresh.
             is_final = isinstance(request, LogIn) and cause is not Cause.NOT_FOUND
             level, what = (logging.WARNING, "cannot log in") if is_final else (logging.DEBUG, "got no token")
@@ -407,8 +408,20 @@ class HeliosSession:
             self._observe_response(read, response)
 
     def _observe_response(self, read: StartRead, response: RestResponse) -> None:
-        epoch, now_ns, source = self._connection.epoch, self._now_ns(), read.source
-        self._on_observation(Observation(self._name, epoch, now_ns, Kind.REST, response.text, source, response.status))
+        epoch = self._connection.epoch
+        now_ns = self._now_ns()
+        source = read.source
+        self._on_observation(
+            Observation(
+                observer=self._name,
+                epoch=epoch,
+                received_ns=now_ns,
+                kind=Kind.REST,
+                text=response.text,
+                source=source,
+                status=response.status,
+            )
+        )
 
     # WebSocket
 
@@ -443,7 +456,8 @@ class HeliosSession:
 
         A gateway that numbers its messages or relays observations continues where the closed socket ended instead.
         """
-        socket, running = self._socket, self._running
+        socket = self._socket
+        running = self._running
         if socket is None or running is None or socket.renewal is not None or self._connection.phase is not Phase.LIVE:
             return
         if not socket.is_relay and parse_resume_cursor(socket.last_text) is None:
@@ -482,7 +496,10 @@ class HeliosSession:
         if socket.renewal is not None:
             # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
             await wait_at_most(MIN_SOCKET_AGE_S, socket.is_ready.wait())
-        renewal, successor, handover, running = socket.renewal, socket.successor, socket.handover, self._running
+        renewal = socket.renewal
+        successor = socket.successor
+        handover = socket.handover
+        running = self._running
         if renewal is None or handover is None or running is None:
             return False
         renewal.cancel()
@@ -490,7 +507,9 @@ class HeliosSession:
         if successor is None or not socket.is_ready.is_set() or not self._connection.is_current(socket.epoch):
             return False
         running.group.create_task(_close(socket.ws))
-        socket.ws, socket.successor, socket.renewal = successor, None, None
+        socket.ws = successor
+        socket.successor = None
+        socket.renewal = None
         socket.is_ready.clear()
         for text in handover.switch(self._now_ns()):
             self._pass_on(socket, text, self._now_ns())
@@ -501,12 +520,15 @@ class HeliosSession:
         if socket.is_relay:
             self._options.on_relayed(text)
         else:
-            self._on_observation(Observation(self._name, socket.epoch, at_ns, Kind.FRAME, text))
+            self._on_observation(
+                Observation(observer=self._name, epoch=socket.epoch, received_ns=at_ns, kind=Kind.FRAME, text=text)
+            )
         socket.last_text = text
 
     async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
         """Pass on every message, without secrets, until the socket closes or can be replaced. Return why."""
-        burst, burst_ns = 0, 0
+        burst = 0
+        burst_ns = 0
         while True:
             text = await socket.receive(socket.ws, gateway)
             if not isinstance(text, str):
@@ -514,7 +536,9 @@ class HeliosSession:
             if not socket.has_message:
                 socket.has_message = True
                 self._add_input(FirstFrame(socket.epoch))
-            at_ns, handover, is_old = self._now_ns(), socket.handover, socket.renewal is not None
+            at_ns = self._now_ns()
+            handover = socket.handover
+            is_old = socket.renewal is not None
             if self._connection.accept_frame(socket.epoch, at_ns) and (
                 handover is None or is_old or handover.is_new(text, at_ns)
             ):
@@ -534,12 +558,15 @@ class HeliosSession:
         # would keep the connection alive while it observes nothing.
         if socket.is_relay or not self._connection.is_current(socket.epoch):
             return
-        self._on_observation(Observation(self._name, socket.epoch, self._now_ns(), Kind.SENT, text))
+        self._on_observation(
+            Observation(observer=self._name, epoch=socket.epoch, received_ns=self._now_ns(), kind=Kind.SENT, text=text)
+        )
         await socket.send(text)
 
     async def _shutdown(self, gateway: GatewayClient) -> None:
         """Close the socket, but never too early (wire.md §2, Closing)."""
-        opening, socket = self._opening, self._socket
+        opening = self._opening
+        socket = self._socket
         if opening is not None:
             if gateway.has_sent_upgrade:
                 await asyncio.wait({opening}, timeout=2 * MIN_SOCKET_AGE_S)

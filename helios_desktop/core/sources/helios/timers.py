@@ -109,7 +109,8 @@ class SocketLiveness:
         """Record that a frame arrived at `now_ns`, and restart the receive timeout."""
         self.on_activity(now_ns)
         self._last_frame_ns = self._last_data_ns = now_ns
-        self._partial_bytes, self.is_slow = 0, False
+        self._partial_bytes = 0
+        self.is_slow = False
         if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
             self.resumed_ns = None
 

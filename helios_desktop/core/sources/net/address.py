@@ -147,7 +147,12 @@ class Address:
         if self.is_ssh:
             return f"ssh://{self.user}{'@' if self.user else ''}{self.name}"
         gateway_scheme = "ws" if self.port in OTHER_PORTS else "http"
-        scheme = "unix" if self.is_socket else gateway_scheme if self.is_helios else self.source
+        if self.is_socket:
+            scheme = "unix"
+        elif self.is_helios:
+            scheme = gateway_scheme
+        else:
+            scheme = self.source
         if self.is_plain:
             scheme += "+http"
         return f"{scheme}{'s' if self.is_encrypted else ''}://{self.host_and_port}{self.path}"
@@ -160,7 +165,8 @@ def short_name(addresses: Sequence[Address]) -> str:
     """
     if not addresses:
         return ""
-    first, others = addresses[0].name, len(addresses) - 1
+    first = addresses[0].name
+    others = len(addresses) - 1
     return f"{first} + {others}" if others else first
 
 

@@ -105,7 +105,12 @@ class RefusedPasswords:
                 if error.failure.cause is Cause.BAD_CREDENTIALS:
                     # What only a proxy has refused says nothing about the other gateways.
                     is_own = shared in self._accepted or error.failure.diagnosis
-                    key = (*account, "") if is_renewal else (*account, gateway) if is_own else shared
+                    if is_renewal:
+                        key = (*account, "")
+                    elif is_own:
+                        key = (*account, gateway)
+                    else:
+                        key = shared
                     self._refused.setdefault(key, (gateway, error.failure))
                 raise
             self._accepted.add(shared)

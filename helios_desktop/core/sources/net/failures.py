@@ -330,14 +330,16 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
     messages = MESSAGES | _MEMBER_MESSAGES if server == MEMBER else MESSAGES
     texts = _DIAGNOSED.get(diagnosis) or messages.get(cause, _UNKNOWN)
     next_step = NEXT_STEPS.get(diagnosis, texts.next_step).format(server=server)
-    title, reason = texts.title.format(server=server), texts.reason.format(server=server)
+    title = texts.title.format(server=server)
+    reason = texts.reason.format(server=server)
     title = title[:1].upper() + title[1:]
     phrase = f"{title}: {reason}" if reason else title
     if cause is Cause.TOO_MANY_LOGINS and detail:
         next_step = f"Try again in {detail}."
     elif detail.lower() not in f"{phrase}.".lower():
         detail = detail.removesuffix(f": {title}")  # the system's words after the address can be the same as ours
-        phrase, reason = f"{phrase} ({detail})", f"{reason} ({detail})" if reason else detail
+        phrase = f"{phrase} ({detail})"
+        reason = f"{reason} ({detail})" if reason else detail
     return FailureMessage(f"{phrase}." if title else detail, next_step, title, reason)
 
 

@@ -162,7 +162,8 @@ class HttpClient:
             response: A response to a request of this client.
             body: The response's text, which the caller has already read.
         """
-        address, headers = self._address, response.headers
+        address = self._address
+        headers = response.headers
         # The API of a gateway only asks for tokens.
         has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
         failure = interception(
@@ -189,9 +190,11 @@ class HttpClient:
     ) -> AsyncIterator[tuple[aiohttp.ClientSession, dict[str, Any]]]:
         """Yield the session and the options for a request, and turn its errors into a `CallError`."""
         if has_secret and self._loopback_only is not None:
-            session, proxy = self._loopback_only, None
+            session = self._loopback_only
+            proxy = None
         else:
-            session, proxy = self._anywhere, proxy_of(self._address)
+            session = self._anywhere
+            proxy = proxy_of(self._address)
         if proxy is not None and proxy.url.password:
             self.redactor.remember(proxy.url.password)
         try:
@@ -287,6 +290,7 @@ def parse_retry_after(headers: Mapping[str, str]) -> float:
         wait_s = float(text)
     else:
         # Use the server's clock if it sends the time, since this machine's may differ.
-        until_s, now_s = parse_date(headers, "Retry-After"), parse_date(headers)
+        until_s = parse_date(headers, "Retry-After")
+        now_s = parse_date(headers)
         wait_s = 0.0 if until_s is None else until_s - (time.time() if now_s is None else now_s)
     return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)

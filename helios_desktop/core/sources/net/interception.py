@@ -51,7 +51,8 @@ def interception(status: int, location: str = "", host: str = "", *, is_foreign:
 
 
 def _redirect(status: int, location: str, host: str) -> Failure:
-    target, diagnosis = "another address", Diagnosis.NONE
+    target = "another address"
+    diagnosis = Diagnosis.NONE
     with suppress(ValueError):
         url = URL(location)
         if _HOST.fullmatch(url.raw_host or "") and url.scheme in {"", "http", "https"}:

@@ -47,32 +47,42 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
 
     An error of another kind is raised again.
     """
-    error, diagnosis = ssl_error_in(error) or error, Diagnosis.NONE
+    error = ssl_error_in(error) or error
+    diagnosis = Diagnosis.NONE
     match error:
         case ssl.SSLError() | TrustError() if not isinstance(error, ssl.SSLEOFError):
-            cause, (diagnosis, text) = Cause.TLS, _tls_problem(error)
+            cause = Cause.TLS
+            (diagnosis, text) = _tls_problem(error)
         case aiohttp.ClientConnectorDNSError():
-            cause, text = Cause.UNKNOWN_HOST, error.strerror or "unknown host"
+            cause = Cause.UNKNOWN_HOST
+            text = error.strerror or "unknown host"
         case aiohttp.WSServerHandshakeError():
-            cause, text = Cause.NOT_HELIOS, f"{error.status}, {error.message}"
+            cause = Cause.NOT_HELIOS
+            text = f"{error.status}, {error.message}"
         case aiohttp.ClientResponseError():
             # aiohttp could not parse the response. Its own message quotes it, so it is not used.
-            cause, text = Cause.NOT_HELIOS, "the response is not HTTP"
+            cause = Cause.NOT_HELIOS
+            text = "the response is not HTTP"
         case aiohttp.InvalidURL() | UnicodeError():
             # A label of more than 63 characters fails only when the resolver encodes it.
-            cause, text = Cause.UNKNOWN_HOST, "not a valid host"
+            cause = Cause.UNKNOWN_HOST
+            text = "not a valid host"
         case TimeoutError():
-            cause, text = Cause.TIMEOUT, "no response in time"
+            cause = Cause.TIMEOUT
+            text = "no response in time"
         case aiohttp.ClientConnectorError():
             cause, text = _cause_of_os_error(error.os_error)
         case aiohttp.ServerDisconnectedError() | aiohttp.ClientPayloadError():
-            cause, text = Cause.UNREACHABLE, _CLOSED
+            cause = Cause.UNREACHABLE
+            text = _CLOSED
             if not address.is_encrypted:
-                diagnosis, text = Diagnosis.PORT_MAY_REQUIRE_TLS, f"{_CLOSED}; the port may require https"
+                diagnosis = Diagnosis.PORT_MAY_REQUIRE_TLS
+                text = f"{_CLOSED}; the port may require https"
         case OSError():
             cause, text = _cause_of_os_error(error)
         case aiohttp.ClientError():
-            cause, text = Cause.UNREACHABLE, type(error).__name__
+            cause = Cause.UNREACHABLE
+            text = type(error).__name__
         case _:
             raise error
     diagnosis = diagnosis or _tunnel_doubt(cause, address)

@@ -91,7 +91,8 @@ def _find_as_curl(address: Address) -> tuple[str, str]:
 def matches(host: str, entry: str) -> bool:
     """Return whether an entry of `no_proxy` is the host itself, a parent domain, or a CIDR network that contains it."""
     if not is_ip(host):
-        host, entry = host.lower(), entry.lower()
+        host = host.lower()
+        entry = entry.lower()
         return bool(entry) and (host == entry or host.endswith(f".{entry.removeprefix('.')}"))
     with suppress(ValueError):
         return ip_address(host) in ip_network(entry.strip("[]"), strict=False)

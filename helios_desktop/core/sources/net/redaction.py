@@ -162,7 +162,8 @@ def _spellings(secret: str) -> frozenset[str]:
 
 
 def _escaped(text: str) -> set[str]:
-    in_json, raw = json.dumps(text, ensure_ascii=False)[1:-1], text.encode(errors="replace")
+    in_json = json.dumps(text, ensure_ascii=False)[1:-1]
+    raw = text.encode(errors="replace")
     return {
         text,
         " ".join(text.split()),

@@ -154,7 +154,8 @@ class Retries:
                 del self._attempts[session]
             if is_open and session in self._logins:
                 self.waiting |= {other: now_ns for other in self._logins if self.waiting.get(other)}
-                self._logins, self._login_attempts = set(), 0
+                self._logins = set()
+                self._login_attempts = 0
         return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
     def take_due(self, now_ns: int) -> list[str]:
@@ -169,7 +170,8 @@ class Retries:
         return due
 
     def _schedule(self, session: str, change: ConnectionChange, now_ns: int) -> int | None:
-        cause, diagnosis = change.cause, change.diagnosis
+        cause = change.cause
+        diagnosis = change.diagnosis
         may_lock = cause in _REFUSED_SSH_LOGINS or diagnosis is Diagnosis.LOGIN_INTERCEPTED
         is_setup = may_lock or cause is Cause.PLAIN_TEXT or diagnosis in _NO_LOGIN
         if is_final(cause, diagnosis) or (is_setup and not self._is_proven):

@@ -51,7 +51,8 @@ class Receiver(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Set `is_lost`, store `exc` in `error` (None for a clean close), and end `wait_for`. Called by asyncio."""
-        self.is_lost, self.error = True, exc
+        self.is_lost = True
+        self.error = exc
         self._changed.set()
 
     async def wait_for(self, mark: bytes = b"") -> None:
@@ -113,7 +114,8 @@ def certificate_of(transport: asyncio.Transport) -> X509 | None:
 async def _connect(
     address: Address, protocol: asyncio.Protocol, tls: ssl.SSLContext | None, server_name: str
 ) -> asyncio.Transport:
-    loop, options = asyncio.get_running_loop(), _tls_options(server_name) if tls else {}
+    loop = asyncio.get_running_loop()
+    options = _tls_options(server_name) if tls else {}
     if not address.is_socket:
         where = await _destination(address)
         transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, **options, **where)

@@ -118,7 +118,8 @@ class Tls:
         # Go, and so etcdctl, accepts a CA without a key usage, and trusts an intermediate CA by itself.
         context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.skips_verify:
-            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            context.check_hostname = False
+            context.verify_mode = ssl.CERT_NONE
         context.set_alpn_protocols([protocol])
         return context
 
@@ -148,7 +149,8 @@ def _readable(path: str) -> Iterator[str]:
     if not path or not Path(path).is_fifo():  # "" would be the current folder, which may be forbidden
         yield path
         return
-    content, (reading, writing) = _pipe_content(path), os.pipe()
+    content = _pipe_content(path)
+    (reading, writing) = os.pipe()
 
     def fill() -> None:
         with os.fdopen(writing, "wb") as pipe:

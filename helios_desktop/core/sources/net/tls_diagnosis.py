@@ -35,7 +35,8 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
         address: The server.
         tls: The settings of the failed attempt.
     """
-    inner, problem = ssl_error_in(error), None
+    inner = ssl_error_in(error)
+    problem = None
     if inner is not None and (reason := verify_failure(inner)):
         problem = await _server_problem(reason, address, tls)
     elif _is_rejection(inner, tls):
@@ -90,7 +91,8 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
         CallError: The proxy failed.
         OSError: The connection failed for another reason. Catch all of `CONNECT_ERRORS`.
     """
-    receiver, since_s = Receiver(), time.monotonic()
+    receiver = Receiver()
+    since_s = time.monotonic()
     try:
         transport = await open_stream(address, receiver, tls.context(protocol), tls.name_of(address))
     except ssl.SSLError as error:
@@ -143,7 +145,8 @@ def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
     except TrustError as error:
         text = f"the renewed client certificate cannot be used: {error}".removesuffix(".")
         return Diagnosis.CLIENT_CERTIFICATE_UNUSABLE, text
-    certificate, path = client_certificate(tls), tls.cert_file
+    certificate = client_certificate(tls)
+    path = tls.cert_file
     if certificate is None:
         return Diagnosis.CLIENT_CERTIFICATE_REJECTED, f"the server rejected your client certificate {path}"
     if certificate.expires_s < time.time():
@@ -160,7 +163,8 @@ def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
 
 async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> tuple[Diagnosis, str] | None:
     """Return what is wrong with the server's certificate; None if the error's message is all that is known."""
-    name, certificate = tls.name_of(address), None
+    name = tls.name_of(address)
+    certificate = None
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S):
             # It gets no client certificate, because it is not trusted.

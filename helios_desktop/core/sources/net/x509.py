@@ -59,7 +59,8 @@ def read_der(content: bytes) -> X509 | None:
             certificate = x509.load_der_x509_certificate(content)
             subject, issuer = name_of(certificate.subject), name_of(certificate.issuer)
             extensions = {type(extension.value): extension.value for extension in certificate.extensions}
-            valid_from, expires = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+            valid_from = certificate.not_valid_before_utc
+            expires = certificate.not_valid_after_utc
     except Exception:  # noqa: BLE001 - besides ValueError, it raises TypeError, KeyError and several classes of its own
         return None
     names = extensions.get(x509.SubjectAlternativeName, ())

@@ -83,7 +83,8 @@ class DirectRoute:
 
     def metrics_ports(self) -> Sequence[Address]:
         """Return the port that the user has set, or else the client port and the metrics ports of all distributions."""
-        address, chosen = self._address, self._endpoint.metrics_port
+        address = self._address
+        chosen = self._endpoint.metrics_port
         host = "localhost" if address.is_socket else address.host
         ports = (
             (MetricsPort(chosen, is_encrypted=True), MetricsPort(chosen, is_encrypted=False))
@@ -148,7 +149,8 @@ class DirectRoute:
 
     async def read_certificate_expiry(self) -> int | None:
         """Read the expiry in a new handshake, because the open connection can be older than the certificate."""
-        address, tls = self._address, self._tls
+        address = self._address
+        tls = self._tls
         if not address.is_encrypted:
             return None
         try:
@@ -239,6 +241,12 @@ def _addresses(urls: Iterable[str]) -> list[Address]:
             if address is None:
                 scheme, host_and_port = split_url(url)
                 host, port, _path = split_location(host_and_port)
-                address = Address("https" if scheme == "https" else "http", host, port or DEFAULT_PORT, "", "etcd")
+                address = Address(
+                    scheme="https" if scheme == "https" else "http",
+                    host=host,
+                    port=port or DEFAULT_PORT,
+                    path="",
+                    source="etcd",
+                )
             found.append(address)
     return found

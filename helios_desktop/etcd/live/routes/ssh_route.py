@@ -267,7 +267,9 @@ class SshRoute:
 
     async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> SshStream:
         """Open a stream, with TLS unless `alpn` is empty."""
-        site, tls, port = self.prepared_site(), self._endpoint.tls, self._ports[address.port]
+        site = self.prepared_site()
+        tls = self._endpoint.tls
+        port = self._ports[address.port]
         port.count_stream()
         try:
             if alpn and site.distribution is not None:
@@ -296,7 +298,8 @@ class SshRoute:
 
     async def measure_connect(self, timeout_s: float) -> float | None:
         """Return the round trip to the machine's shell; through another machine, including a handshake from there."""
-        site, since_s = self.prepared_site(), time.perf_counter()
+        site = self.prepared_site()
+        since_s = time.perf_counter()
         await site.master.ping(timeout_s)
         if site.master.is_opening:
             return None  # a slow sudo is not a frozen member
@@ -330,7 +333,8 @@ class SshRoute:
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""
-        clients, peers = _locations(member.client_urls), _locations(member.peer_urls)
+        clients = _locations(member.client_urls)
+        peers = _locations(member.peer_urls)
         if not clients:
             return ()
         client = min(clients, key=lambda address: address.host not in {peer.host for peer in peers})
@@ -344,7 +348,8 @@ class SshRoute:
 
     def tool_access(self) -> ToolAccess:
         """Return how `etcdctl` runs on the member's machine: without options if the certificates are local."""
-        site, address = self._site, self._located
+        site = self._site
+        address = self._located
         if site is None or address is None:
             return ToolAccess()
         options = {}

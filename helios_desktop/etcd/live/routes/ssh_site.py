@@ -79,7 +79,8 @@ class Site:
         lines = await self.master.query(_FIND_FILES, *files)
         if "locked" in lines and not _distributions_in(lines):
             self._require("bash", "openssl")
-            lines, self.needs_sudo = await self.machine.run_as_root(self.master, _FIND_FILES, *files), True
+            lines = await self.machine.run_as_root(self.master, _FIND_FILES, *files)
+            self.needs_sudo = True
         found = _distributions_in(lines)
         # An earlier installation can have left its files.
         running = [

@@ -74,7 +74,8 @@ def _build_types() -> Mapping[str, type[Message]]:
             field = message.field.add(name=name, number=number)
             field.label = FieldDescriptorProto.LABEL_REPEATED if repeated else FieldDescriptorProto.LABEL_OPTIONAL
             if kind in _MESSAGES:
-                field.type, field.type_name = FieldDescriptorProto.TYPE_MESSAGE, kind
+                field.type = FieldDescriptorProto.TYPE_MESSAGE
+                field.type_name = kind
             else:
                 field.type = FieldDescriptorProto.Type.Value(f"TYPE_{kind.upper()}")
     return message_factory.GetMessages([file], descriptor_pool.DescriptorPool())

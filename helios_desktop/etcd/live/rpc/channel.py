@@ -59,9 +59,11 @@ class _Frames:
         self._received += len(data)
         if self._received > MAX_RESPONSE_BYTES:
             return _TOO_LARGE
-        data, at = self._header + data, self._unread
+        data = self._header + data
+        at = self._unread
         while at + _FRAME_HEADER_BYTES <= len(data):
-            length, frame_type = int.from_bytes(data[at : at + 3]), data[at + 3]
+            length = int.from_bytes(data[at : at + 3])
+            frame_type = data[at + 3]
             if not self._has_begun and frame_type != _SETTINGS_FRAME:  # the first frame of every server (§3.4)
                 return _NOT_GRPC
             self._has_begun = True
@@ -129,7 +131,8 @@ class GrpcChannel(Channel):
     def __init__(self, authority: str, *, is_encrypted: bool) -> None:
         """Prepare a connection. `authority` is the `host:port` by which a proxy can route the calls."""
         super().__init__()
-        self._authority, self._scheme = authority, "https" if is_encrypted else "http"
+        self._authority = authority
+        self._scheme = "https" if is_encrypted else "http"
         self._h2 = _Protocol(self._config, self._h2_config)
 
     async def open(self, route: Route) -> None:

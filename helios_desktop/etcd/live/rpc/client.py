@@ -77,7 +77,8 @@ class EtcdClient:
 
     async def read(self, call: Call, timeout_s: float = STATUS_TIMEOUT_S, **fields: Any) -> str:
         """Return the response in the JSON mapping of protobuf, as etcd's own JSON API has it. Raises `CallError`."""
-        request, token = call.request(**fields), self._token
+        request = call.request(**fields)
+        token = self._token
         try:
             try:
                 response = await self._call(call, request, timeout_s)
@@ -189,7 +190,8 @@ def _close_opened(opening: "asyncio.Task[GrpcChannel]") -> None:
 
 def _check_lengths(response: Message) -> None:
     """Raise `CallError` if a list is too long. An item can have two bytes, and converting it takes far longer."""
-    members, errors = getattr(response, "members", ()), getattr(response, "errors", ())
+    members = getattr(response, "members", ())
+    errors = getattr(response, "errors", ())
     if len(members) > MAX_MEMBERS:
         raise CallError(Failure(Cause.SERVER_ERROR, f"the member list has more than {MAX_MEMBERS} members"))
     if len(errors) + sum(len(member.clientURLs) + len(member.peerURLs) for member in members) > MAX_LISTED:

@@ -32,25 +32,25 @@ class _Alarm(NamedTuple):
 
 _ALARMS: Final = (
     _Alarm(
-        "NOSPACE",
-        "no_space",
-        ("message exceeded backend quota",),
-        ("etcdserver: no space", "database space exceeded"),
-        "A database has reached its quota. Writes are refused until the alarm is disarmed.",
-        "full database",
+        name="NOSPACE",
+        cause="no_space",
+        raising=("message exceeded backend quota",),
+        errors=("etcdserver: no space", "database space exceeded"),
+        text="A database has reached its quota. Writes are refused until the alarm is disarmed.",
+        detail="full database",
     ),
     _Alarm(
-        "CORRUPT",
-        "data_differs",
-        (
+        name="CORRUPT",
+        cause="data_differs",
+        raising=(
             "found hash mismatch",
             "same compact revision then hashes",
             "Detected compaction hash",
             "failed compaction hash",
         ),
-        ("corrupt cluster",),
-        "etcd has found that the data of its members differs. Writes are refused until the alarm is disarmed.",
-        "corruption alarm",
+        errors=("corrupt cluster",),
+        text="etcd has found that the data of its members differs. Writes are refused until the alarm is disarmed.",
+        detail="corruption alarm",
     ),
 )
 
@@ -77,14 +77,17 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
     for alarm in _ALARMS:
         episodes = _episodes(alarm, members)
         for number, episode in enumerate(episodes, 1):
-            first_ns, last_ns, text = episode.first.at_ns, episode.last.at_ns, alarm.text
+            first_ns = episode.first.at_ns
+            last_ns = episode.last.at_ns
+            text = alarm.text
             next_ns = episodes[number].first.at_ns if number < len(episodes) else end_ns
             ended_ns = until_ns = None
             if episode.disarmed is not None:
                 until_ns = episode.disarmed.at_ns
                 ended_ns = max(first_ns, until_ns - _APPLY_NS), until_ns + _APPLY_NS
             elif episode.has_faded(next_ns):
-                until_ns, ended_ns = last_ns, (last_ns, next_ns)
+                until_ns = last_ns
+                ended_ns = (last_ns, next_ns)
                 text += " The log does not say when that was."
             last = episode.disarmed or episode.last
             lines = (last,) if last is episode.first else (episode.first, last)

@@ -30,10 +30,12 @@ def election_faults(
     lost = FaultTimes(fault for fault in losses if fault.is_lost)
     elections = []
     for transition in transitions:
-        new, outage = transition.old.following, transition.outage
+        new = transition.old.following
+        outage = transition.outage
         if new is None or new.elected is None or transition.stop is not None or new.is_forced:
             continue
-        old_name, new_name = past.name(transition.old.leader), past.name(new.leader)
+        old_name = past.name(transition.old.leader)
+        new_name = past.name(new.leader)
         since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
         detail = f"leadership moved from {old_name} to {new_name}"
         evidence = [new.stays[0].first]
@@ -41,7 +43,15 @@ def election_faults(
             text = f"{old_name} handed leadership over to {new_name}."
             lines = tuple(entry.line for entry in (transition.handover, *evidence))
             since_ns = min(since_ns, transition.handover.at_ns)
-            yield LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail)
+            yield LoggedFault(
+                cause="leader_change",
+                members=(),
+                since_ns=since_ns,
+                until_ns=new.since_ns,
+                text=text,
+                lines=lines,
+                detail=detail,
+            )
         elif not lost.overlap("" if _has_lost_quorum(transition.old) else old_name, since_ns, new.since_ns):
             if past.config(new.leader, new.since_ns).voters == {transition.old.leader}:
                 continue  # a single voter is elected only when it starts
@@ -51,7 +61,17 @@ def election_faults(
             if (own := transition.old.own) and own.left and is_deposed(own):
                 text = f"{past.name(own.left.peer)} responded with a higher term, which forced an election."
             lines = tuple(entry.line for entry in evidence)
-            elections.append(LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail))
+            elections.append(
+                LoggedFault(
+                    cause="leader_change",
+                    members=(),
+                    since_ns=since_ns,
+                    until_ns=new.since_ns,
+                    text=text,
+                    lines=lines,
+                    detail=detail,
+                )
+            )
     yield from elections
     for series in _bursts(elections, FLAPPING_ELECTIONS, FLAPPING_NS, lambda fault: fault.since_ns):
         detail = f"{len(series)} elections"
@@ -63,7 +83,8 @@ def election_faults(
 
 
 def _has_lost_quorum(leadership: LoggedLeadership) -> bool:
-    own, following = leadership.own, leadership.following
+    own = leadership.own
+    following = leadership.following
     is_elected_again = following is not None and following.leader == leadership.leader
     return is_elected_again or (own is not None and own.left is not None and own.left.tag is Tag.STEPPED_DOWN)
 
@@ -121,21 +142,34 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
                 past.name(edit.peer)
             )
         detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())
-        until_ns, lines = max(done[edit.at_ns] for edit in series), tuple(edit.line for edit in series[:5])
+        until_ns = max(done[edit.at_ns] for edit in series)
+        lines = tuple(edit.line for edit in series[:5])
         yield LoggedFault(
-            "membership_change", (), series[0].at_ns, until_ns, "The member list was changed.", lines, detail=detail
+            cause="membership_change",
+            members=(),
+            since_ns=series[0].at_ns,
+            until_ns=until_ns,
+            text="The member list was changed.",
+            lines=lines,
+            detail=detail,
         )
 
 
 def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     """Yield the members that came back with an earlier term, forced clusters, and split brains."""
     for member, run, before in past.setbacks:
-        start, name = run.raft_start or run.first, past.name(member)
+        start = run.raft_start or run.first
+        name = past.name(member)
         text = (
             f"{name} started in term {start.term}, but had been in term {before.term}. Its data was replaced or lost."
         )
         yield LoggedFault(
-            "data_lost", (name,), start.at_ns, _joined_ns(past, run), text, (start.line, before.last.line)
+            cause="data_lost",
+            members=(name,),
+            since_ns=start.at_ns,
+            until_ns=_joined_ns(past, run),
+            text=text,
+            lines=(start.line, before.last.line),
         )
     for member, timeline in past.timelines.items():
         for run in timeline.runs:
@@ -144,7 +178,12 @@ def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
                 text = f"{past.name(member)} forced a new cluster. Writes that only the dropped members had are lost."
                 since_ns = run.forced.at_ns
                 yield LoggedFault(
-                    "forced_cluster", tuple(dropped), since_ns, _joined_ns(past, run), text, (run.forced.line,)
+                    cause="forced_cluster",
+                    members=tuple(dropped),
+                    since_ns=since_ns,
+                    until_ns=_joined_ns(past, run),
+                    text=text,
+                    lines=(run.forced.line,),
                 )
     for old in past.leaderships:
         new = old.following

@@ -69,7 +69,8 @@ def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[Log
             continue
         began_ns = transition.outage.began_ns[1]
         for stay in transition.old.last_stays:
-            log, timers = past.timelines[stay.member].log, past.timers(stay.member)
+            log = past.timelines[stay.member].log
+            timers = past.timers(stay.member)
             # By then a leader has stepped down, and after as long again its last followers have given it up.
             is_leader = stay.member == stay.leader
             due_ns = began_ns + (2 * timers.longest_ns + DELAY_NS if is_leader else 4 * timers.longest_ns + NS)
@@ -83,14 +84,23 @@ def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[Log
                 text = f"{log.name} logged nothing, and noticed only afterwards that the cluster had lost its leader."
                 others = [other.left for other in transition.old.last_stays if other.left and other is not stay]
                 faults.append(
-                    _loss("frozen", log.name, (began_ns, woke_ns), text, [left, *others[:1]], is_probable=True)
+                    _loss(
+                        cause="frozen",
+                        name=log.name,
+                        span=(began_ns, woke_ns),
+                        text=text,
+                        evidence=[left, *others[:1]],
+                        is_probable=True,
+                    )
                 )
     return faults
 
 
 def _late_leaders(past: ClusterPast, timeline: MemberTimeline) -> Iterator[LoggedFault]:
     """Yield the pauses that a leader measured itself. It blames its disk, but a slow sync has its own line."""
-    log, timers, until_ns = timeline.log, past.timers(timeline.log.member_id), 0
+    log = timeline.log
+    timers = past.timers(timeline.log.member_id)
+    until_ns = 0
     for entry in log.entries:
         if entry.tag is not Tag.LATE_HEARTBEAT or entry.at_ns - until_ns < NS:
             continue
@@ -107,18 +117,34 @@ def _late_leaders(past: ClusterPast, timeline: MemberTimeline) -> Iterator[Logge
         is_just_slow = is_probable and any(entry.tag is Tag.LATE_HEARTBEAT for entry in earlier)
         if not has_led or has_synced or is_just_slow or not log.covers(since_ns, entry.at_ns):
             continue
-        until_ns, pause = entry.at_ns, duration_text(late_ns)
+        until_ns = entry.at_ns
+        pause = duration_text(late_ns)
         if (log.next_written_ns(since_ns + NS) or 0) >= entry.at_ns - NS:
             text = (
                 f"{log.name} sent no heartbeat and logged nothing for {pause}. "
                 "etcd blames the disk for any such delay, but it logged no slow fsync."
             )
-            yield _loss("frozen", log.name, (since_ns, until_ns), text, [entry], is_probable=is_probable)
+            yield _loss(
+                cause="frozen",
+                name=log.name,
+                span=(since_ns, until_ns),
+                text=text,
+                evidence=[entry],
+                is_probable=is_probable,
+            )
         elif late_ns >= _HUNG_NS:
             text = (
                 f"{log.name} was running, but sent no heartbeat for {pause}. It does that while it waits for its disk."
             )
-            yield LoggedFault("disk_hangs", (log.name,), since_ns, until_ns, text, (entry.line,), is_probable=True)
+            yield LoggedFault(
+                cause="disk_hangs",
+                members=(log.name,),
+                since_ns=since_ns,
+                until_ns=until_ns,
+                text=text,
+                lines=(entry.line,),
+                is_probable=True,
+            )
 
 
 def _loss(
@@ -147,7 +173,12 @@ def _gaps(timeline: MemberTimeline) -> Iterator[_Gap]:
     for run in timeline.runs:
         for before, after in zip([None, *stays[run]], [*stays[run], None], strict=True):
             since_ns = (run.raft_start or run.first).at_ns if before is None else before.until_ns
-            until_ns = after.since_ns if after else run.end.at_ns if run.end else run.last_ns
+            if after:
+                until_ns = after.since_ns
+            elif run.end:
+                until_ns = run.end.at_ns
+            else:
+                until_ns = run.last_ns
             if until_ns - since_ns >= NS // 2:
                 yield _Gap(run, before, after, since_ns, until_ns)
 
@@ -161,7 +192,9 @@ def _is_in_outage(past: ClusterPast, timeline: MemberTimeline, gap: _Gap, outage
 
 def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
     """Return a stay which proves that the cluster had a leader during the gap."""
-    timers, before, after = past.timers(member), gap.before, gap.after
+    timers = past.timers(member)
+    before = gap.before
+    after = gap.after
     if gap.until_ns - gap.since_ns < timers.shortest_ns:
         return None
     if after is not None:
@@ -185,7 +218,8 @@ def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
 
 def _has_worked(past: ClusterPast, member: str, leadership: LoggedLeadership, gap: _Gap) -> bool:
     """Return whether more than its term speaks for a leader during the gap. One that is frozen keeps its term, too."""
-    since_ns, until_ns = gap.since_ns, gap.until_ns - NS
+    since_ns = gap.since_ns
+    until_ns = gap.until_ns - NS
     is_brief = until_ns - since_ns < FIRST_PROBE_NS  # the others need not have logged anything
     gone = {pause.peer for pause in past.timelines[member].breaks if pause.since_ns < since_ns < pause.until_ns}
     is_witnessed = any(
@@ -205,8 +239,10 @@ def _misses_majority(past: ClusterPast, member: str, gap: _Gap) -> bool:
 
 
 def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFault | None:
-    member, name = timeline.log.member_id, timeline.log.name
-    timers, campaigns = past.timers(member), timeline.campaigns(gap.since_ns, gap.until_ns)
+    member = timeline.log.member_id
+    name = timeline.log.name
+    timers = past.timers(member)
+    campaigns = timeline.campaigns(gap.since_ns, gap.until_ns)
     left = gap.before.left if gap.before and has_timed_out(gap.before) else None
     if left is None and sum(entry.line.count for entry in campaigns) < STARTING_CAMPAIGNS:
         return None
@@ -217,7 +253,14 @@ def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFa
     led = _leader_meanwhile(past, member, gap)
     if led is None and gap.before and gap.after and gap.before.term == gap.after.term and len(evidence) > 2:
         text = f"{name} has no contact with the leader. The logs do not show whether the other members have."
-        return LoggedFault("no_quorum_logged", (), gap.since_ns, until_ns, text, (evidence[0].line,))
+        return LoggedFault(
+            cause="no_quorum_logged",
+            members=(),
+            since_ns=gap.since_ns,
+            until_ns=until_ns,
+            text=text,
+            lines=(evidence[0].line,),
+        )
     if led is None or member not in past.config(led.member, until_ns).voters:
         return None
     since_ns = timers.contact_ended(gap.since_ns)[1] if left else gap.since_ns
@@ -227,18 +270,21 @@ def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFa
         since_ns = min(since_ns, timers.contact_ended(led.since_ns)[1])
     if not (gap.after or gap.run.end) and until_ns >= past.end_ns - 2 * timers.longest_ns:
         until_ns = NEVER
-    evidence, leader = [evidence[0], *evidence[1:][-1:], led.first], past.name(led.leader)
+    evidence = [evidence[0], *evidence[1:][-1:], led.first]
+    leader = past.name(led.leader)
     first_ns = max(gap.since_ns, led.since_ns)
     arrivals = _arrivals(past, member, first_ns, gap.until_ns)
     # A later request can have waited in a buffer, and shows that the partition is over.
     prompt_ns = min(first_ns + 2 * timers.longest_ns + DELAY_NS, (first_ns + gap.until_ns) // 2)
     reached = {entry.own: entry for entry in arrivals if entry.at_ns <= prompt_ns}
-    cause, is_probable = "partitioned", True
+    cause = "partitioned"
+    is_probable = True
     if led.leader in reached:
         text = f"The messages of {name} reach the leader {leader}, but those of the leader do not reach {name}."
     elif reached:
         text = f"{name} reaches {past.name(min(reached))}, but has no contact with the leader {leader}."
-        cause, is_probable = "broken_link", gap.until_ns - since_ns < PROBE_NS
+        cause = "broken_link"
+        is_probable = gap.until_ns - since_ns < PROBE_NS
     else:
         text = f"{name} keeps starting elections and gets no majority, while {leader} leads the others."
         until_ns = min([until_ns, *(entry.at_ns for entry in arrivals)])
@@ -290,14 +336,19 @@ def _probe_faults(past: ClusterPast, transitions: list[LeaderTransition], lost: 
 def _unanswered(
     past: ClusterPast, peer: str, series: Sequence[tuple[str, LineEntry]], falls: list[int]
 ) -> LoggedFault | None:
-    (observer, first), last = series[0], series[-1][1]
-    since_ns, last_ns, name = first.at_ns, last.line.last_ns, past.name(peer)
+    (observer, first) = series[0]
+    last = series[-1][1]
+    since_ns = first.at_ns
+    last_ns = last.line.last_ns
+    name = past.name(peer)
     if last_ns - since_ns < 4 * NS or past.is_awaited(peer, since_ns):
         return None
     observers = sorted({member for member, _entry in series})
     is_over = past.end_ns > last_ns + PROBE_NS
     until_ns = min(past.next_sign_of_life(peer, last_ns) or NEVER, last_ns if is_over else NEVER)
-    span, evidence, own = (since_ns, until_ns), [first, last], past.timelines.get(peer)
+    span = (since_ns, until_ns)
+    evidence = [first, last]
+    own = past.timelines.get(peer)
     # A member that is cut off itself gets no response either.
     if not any(_has_leader(past.timelines[member], since_ns) for member in observers):
         return None

@@ -79,7 +79,8 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
     earliest_ns = 0 if old.elected is None else old.elected[0]
     low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
     # Only an election in the very next term rules out that there were leaders whose lines are missing.
-    limit_ns, is_lost = min(end_ns, past.end_ns), len(losses) >= blocking
+    limit_ns = min(end_ns, past.end_ns)
+    is_lost = len(losses) >= blocking
     known_ns = [limit_ns] * blocking if is_elected else _without_leader_until(past, stops, old, high_ns, limit_ns)
     lasted_ns = known_ns[: blocking if is_lost else 1][-1]
     if known_ns[0] < limit_ns:
@@ -102,7 +103,8 @@ def _without_leader_until(
     """Return until when each voter kept campaigning or was down, the latest first, and `end_ns` at most."""
     times = []
     for member in past.config(old.leader, since_ns).voters | {old.leader}:
-        timeline, pause_ns = past.timelines.get(member), 2 * past.timers(member).longest_ns + 2 * NS
+        timeline = past.timelines.get(member)
+        pause_ns = 2 * past.timers(member).longest_ns + 2 * NS
         campaigns = timeline.campaigns(since_ns, end_ns) if timeline else []
         spans = [(since_ns, since_ns), *((entry.line.first_ns, entry.line.last_ns) for entry in campaigns)]
         at_ns = since_ns
@@ -187,10 +189,12 @@ def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> SpanNs:
 
 def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[SpanNs]:
     """Yield when the leadership ended according to the log of the leader."""
-    own, timers = old.own, past.timers(old.leader)
+    own = old.own
+    timers = past.timers(old.leader)
     if own is None or own.left is None:
         return
-    log, at_ns = past.timelines[old.leader].log, own.left.at_ns
+    log = past.timelines[old.leader].log
+    at_ns = own.left.at_ns
     for entry in log.between(at_ns - NS, at_ns + NS):
         if entry.tag is Tag.LATE_HEARTBEAT and (pause_ns := heartbeat_pause_ns(entry)) > timers.shortest_ns:
             yield pause_began(past, old.leader, entry.at_ns - pause_ns)

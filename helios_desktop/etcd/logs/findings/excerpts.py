@@ -31,12 +31,21 @@ def _mismatches(past: ClusterPast, timeline: MemberTimeline, known: FaultTimes) 
     entries = (entry for entry in timeline.log.entries if entry.line.msg.endswith("cluster ID mismatch"))
     for series in in_series(entries, lambda entry, other: other.line.first_ns - entry.line.last_ns <= _PAUSE_NS):
         peers = sorted({past.name(entry.peer) for entry in series if entry.peer})
-        since_ns, last_ns = series[0].line.first_ns, series[-1].line.last_ns
+        since_ns = series[0].line.first_ns
+        last_ns = series[-1].line.last_ns
         until_ns = last_ns if past.end_ns - last_ns > _PAUSE_NS else None
         if not any(known.overlap(member, since_ns, until_ns) for member in (name, *(peers or [""]))):
             detail = members_text(peers) if peers else "a peer"
             text = f"{name} has a different cluster ID from {detail}, so they ignore each other's messages."
-            yield LoggedFault("cluster_ids_differ", (name,), since_ns, until_ns, text, (series[0].line,), detail=detail)
+            yield LoggedFault(
+                cause="cluster_ids_differ",
+                members=(name,),
+                since_ns=since_ns,
+                until_ns=until_ns,
+                text=text,
+                lines=(series[0].line,),
+                detail=detail,
+            )
 
 
 def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
@@ -64,7 +73,12 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
     names = members_text([past.name(member) for member in seeking])
     text = f"The campaigns of {names} get no majority. Writes are stopped, unless the other members have a quorum."
     lines = tuple(signs[0].line for signs in seeking.values())
-    until_ns = last_ns if min(end_ns, past.end_ns) - last_ns > PROBE_NS else None if end_ns == NEVER else end_ns
+    if min(end_ns, past.end_ns) - last_ns > PROBE_NS:
+        until_ns = last_ns
+    elif end_ns == NEVER:
+        until_ns = None
+    else:
+        until_ns = end_ns
     yield LoggedFault("no_quorum_logged", (), since_ns, until_ns, text, lines, is_begin_seen=False)
 
 
@@ -75,10 +89,20 @@ def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
         entries = past.timelines[stay.member].log.between(stay.run.since_ns, stay.since_ns)
         lost = next((entry for entry in entries if entry.tag is Tag.LOST), None)
         if lost is not None and lost.peer != leadership.leader:
-            old, new = past.name(lost.peer), past.name(leadership.leader)
+            old = past.name(lost.peer)
+            new = past.name(leadership.leader)
             text = f"{past.name(stay.member)} lost the leader {old}. The lines before that are missing."
-            lines, detail = (lost.line, stay.first.line), f"leadership moved from {old} to {new}"
-            yield LoggedFault("leader_change", (), lost.at_ns, stay.since_ns, text, lines, detail=detail)
+            lines = (lost.line, stay.first.line)
+            detail = f"leadership moved from {old} to {new}"
+            yield LoggedFault(
+                cause="leader_change",
+                members=(),
+                since_ns=lost.at_ns,
+                until_ns=stay.since_ns,
+                text=text,
+                lines=lines,
+                detail=detail,
+            )
 
 
 def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
@@ -86,8 +110,17 @@ def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
     logs = [timeline.log for timeline in past.timelines.values()]
     shown = {entry.peer for log in logs for entry in log.entries if entry.tag is Tag.REMOVED}
     for member, timeline in past.timelines.items():
-        end, name = timeline.runs[-1].end if timeline.runs else None, timeline.log.name
+        end = timeline.runs[-1].end if timeline.runs else None
+        name = timeline.log.name
         is_removed = end is not None and end.line.msg.startswith("data-dir") and member not in shown
         if end and is_removed and not known.overlap(name, end.at_ns, end.at_ns):
             text = f"{name} has shut down, because it was removed from the cluster."
-            yield LoggedFault("removed_member", (name,), end.at_ns, None, text, (end.line,), is_lost=True)
+            yield LoggedFault(
+                cause="removed_member",
+                members=(name,),
+                since_ns=end.at_ns,
+                until_ns=None,
+                text=text,
+                lines=(end.line,),
+                is_lost=True,
+            )

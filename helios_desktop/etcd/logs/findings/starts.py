@@ -98,11 +98,13 @@ class StartFailure(NamedTuple):
 
 def split_by_process(lines: Sequence[LogLine]) -> Iterator[Sequence[LogLine]]:
     """Yield the lines of each process of one member. The first one can lack its start."""
-    first, is_past_start = 0, False
+    first = 0
+    is_past_start = False
     for number, line in enumerate(lines):
         if number > first and (line.msg == STARTING or (is_past_start and line.msg in _START_ERRORS)):
             yield lines[first:number]
-            first, is_past_start = number, False
+            first = number
+            is_past_start = False
         is_past_start |= line.msg in _READY or line.level in FATAL_LEVELS
     if lines:
         yield lines[first:]
@@ -149,11 +151,16 @@ def last_failure(lines: Sequence[LogLine]) -> tuple[StartFailure | None, Sequenc
 def _words(line: LogLine) -> str:
     error = line.fields.get("error")
     # etcd calls each error at its start a failure of discovery.
-    return line.msg if not error else str(error) if line.msg in _LAST_WORDS else f"{line.msg}: {error}"
+    if not error:
+        return line.msg
+    if line.msg in _LAST_WORDS:
+        return str(error)
+    return f"{line.msg}: {error}"
 
 
 def _quote(line: LogLine) -> str:
-    words, half = _words(line).replace("{", "(").replace("}", ")"), _MAX_QUOTE // 2
+    words = _words(line).replace("{", "(").replace("}", ")")
+    half = _MAX_QUOTE // 2
     return words if len(words) <= _MAX_QUOTE else f"{words[:half]}…{words[-half:]}"
 
 

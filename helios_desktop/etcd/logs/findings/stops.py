@@ -149,7 +149,8 @@ class Stops:
         return kept
 
     def _by_own_log(self, timeline: MemberTimeline) -> Iterator[Downtime]:
-        runs, stop = timeline.runs, None
+        runs = timeline.runs
+        stop = None
         for run, following in zip(runs, [*runs[1:], None], strict=False):
             restart = following if following is not None and following.is_begin_seen else None
             # A start that fails does not end a stop, and before the first start that works there is none.
@@ -176,10 +177,12 @@ class Stops:
 
     def _find_end(self, stop: Downtime, down_ns: int) -> None:
         """End a stop whose next start is in no log. It lasts only while peers keep missing the member."""
-        past, own = self._past, self._past.timelines.get(stop.member)
+        past = self._past
+        own = self._past.timelines.get(stop.member)
         written_ns = own and own.log.next_written_ns(down_ns + _EXACT_NS)
         back_ns = min(past.next_sign_of_life(stop.member, down_ns + _RECONNECT_NS) or NEVER, written_ns or NEVER)
-        due_ns, probes = down_ns + FIRST_PROBE_NS, self._probes[stop.member]
+        due_ns = down_ns + FIRST_PROBE_NS
+        probes = self._probes[stop.member]
         for probe in probes[bisect_left(probes, down_ns, key=lambda probe: probe.at_ns) :]:
             if probe.line.first_ns > min(due_ns, back_ns):
                 break
@@ -191,14 +194,23 @@ class Stops:
         stop.until_ns = max(back_ns if stop.is_end_seen else down_ns, stop.since_ns + 1)
 
     def _ending(self, timeline: MemberTimeline, run: Run, restart: Run | None) -> Downtime | None:
-        member, slack_ns = timeline.log.member_id, timeline.log.slack_ns
+        member = timeline.log.member_id
+        slack_ns = timeline.log.slack_ns
         if run.end is not None:
             at_ns = run.end.at_ns
             endings = {"received": ProcessEnd.SIGNALLED, "data-dir": ProcessEnd.REMOVED}
             ending = endings.get(run.end.line.msg.partition(" ")[0], ProcessEnd.SHUT_DOWN)
             ending = ProcessEnd.CRASHED if run.end.tag is Tag.CRASH else ending
             latest_ns = min(run.last.at_ns + DELAY_NS, NEVER if restart is None else max(at_ns, restart.first.at_ns))
-            return Downtime(member, ending, (at_ns - slack_ns, latest_ns), at_ns, NEVER, [run.end], run)
+            return Downtime(
+                member=member,
+                ending=ending,
+                ended=(at_ns - slack_ns, latest_ns),
+                since_ns=at_ns,
+                until_ns=NEVER,
+                evidence=[run.end],
+                run=run,
+            )
         if restart is None:
             return None
         start = restart.first
@@ -209,15 +221,33 @@ class Stops:
             at_ns = max(closing.at_ns, last_ns)
             ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
             ending = ProcessEnd.KILLED if _ABRUPT.search(error_of(closing)) else ProcessEnd.CLOSED
-            return Downtime(member, ending, ended, at_ns, NEVER, [closing, start], run)
+            return Downtime(
+                member=member,
+                ending=ending,
+                ended=ended,
+                since_ns=at_ns,
+                until_ns=NEVER,
+                evidence=[closing, start],
+                run=run,
+            )
         if not timeline.log.covers(run.last_ns, start.at_ns):
-            return Downtime(member, ProcessEnd.UNNOTICED, (last_ns, start.at_ns), start.at_ns, NEVER, [start], run)
+            return Downtime(
+                member=member,
+                ending=ProcessEnd.UNNOTICED,
+                ended=(last_ns, start.at_ns),
+                since_ns=start.at_ns,
+                until_ns=NEVER,
+                evidence=[start],
+                run=run,
+            )
         probe = _first(self._probes[member], last_ns + _EXACT_NS, start.at_ns)
-        ended, evidence = (last_ns, (probe or start).at_ns), [start, *filter(None, [probe])]
+        ended = (last_ns, (probe or start).at_ns)
+        evidence = [start, *filter(None, [probe])]
         stay = timeline.stay_at(last_ns)
         is_missed = stay and stay.run is run and stay.left is None and (probe or start.at_ns - last_ns < FIRST_PROBE_NS)
         if stay and is_missed and (missed := self._missed(stay, ended)):
-            ended, evidence = missed[0], [start, missed[1]]
+            ended = missed[0]
+            evidence = [start, missed[1]]
         ending = ProcessEnd.MACHINE_LOST if probe and NO_RESPONSE.search(error_of(probe)) else ProcessEnd.UNNOTICED
         return Downtime(member, ending, ended, ended[1], NEVER, evidence, run)
 
@@ -233,7 +263,8 @@ class Stops:
 
     def _missed(self, stay: Stay, silent: SpanNs) -> tuple[SpanNs, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
-        leadership, timers = self._past.leadership_of(stay), self._past.timers(stay.member)
+        leadership = self._past.leadership_of(stay)
+        timers = self._past.timers(stay.member)
         left = [stay.left for stay in leadership.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
         stepped_down = [entry for entry in left if entry.tag is Tag.STEPPED_DOWN]
         # One follower alone can have lost a leader that still led the others.
@@ -246,7 +277,8 @@ class Stops:
             return None
         if not (left := stepped_down or sorted(left, key=lambda entry: entry.at_ns)):
             return None
-        low_ns, high_ns = timers.contact_ended(left[0].at_ns)[0], timers.contact_ended(left[-1].at_ns)[1]
+        low_ns = timers.contact_ended(left[0].at_ns)[0]
+        high_ns = timers.contact_ended(left[-1].at_ns)[1]
         if stay.member != stay.leader and not stepped_down:
             low_ns = silent[0]
         return (max(low_ns, silent[0]), max(high_ns, silent[0])), left[0]
@@ -260,14 +292,30 @@ class Stops:
             config = self._past.config(entry.own, entry.at_ns + NS)
             if entry.at_ns < until_ns or is_logged or member not in config.members:
                 continue
-            error, at_ns = error_of(entry), entry.at_ns
+            error = error_of(entry)
+            at_ns = entry.at_ns
             if not _REFUSED.search(error):
                 ending = ProcessEnd.CUT if _ABRUPT.search(error) else ProcessEnd.CLOSED
-                stop = Downtime(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, NEVER, [entry], run)
+                stop = Downtime(
+                    member=member,
+                    ending=ending,
+                    ended=(at_ns - DELAY_NS, at_ns),
+                    since_ns=at_ns,
+                    until_ns=NEVER,
+                    evidence=[entry],
+                    run=run,
+                )
             elif self._past.is_awaited(member, at_ns):
                 continue
             else:
-                stop = Downtime(member, ProcessEnd.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, NEVER, [entry])
+                stop = Downtime(
+                    member=member,
+                    ending=ProcessEnd.REFUSING,
+                    ended=(at_ns - FIRST_PROBE_NS, at_ns),
+                    since_ns=at_ns,
+                    until_ns=NEVER,
+                    evidence=[entry],
+                )
             self._find_end(stop, at_ns)
             until_ns = stop.until_ns + _RECONNECT_NS
             yield stop

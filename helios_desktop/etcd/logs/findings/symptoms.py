@@ -85,7 +85,8 @@ def find_symptoms(members: Sequence[MemberLines], names: Mapping[str, str]) -> l
         found += [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
         found += [*_large_reads(member), *_open_files(member), *_rejected_clients(member)]
     rejected = [fault for fault in found if fault.cause == "rejected_certificate"]
-    known, expired = FaultTimes(rejected), list(_expired_certificates(members, names))
+    known = FaultTimes(rejected)
+    expired = list(_expired_certificates(members, names))
     if rejected or expired:  # a peer is rejected with the same line as a client
         found = [fault for fault in found if fault.cause != "rejected_clients"]
     return found + [fault for fault in expired if not known.overlap(fault.members[0], fault.since_ns, fault.until_ns)]
@@ -158,9 +159,12 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
 
 def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[LoggedFault]:
     for burst in _in_bursts(member.beginning_with("slow fdatasync"), 3 * _PAUSE_NS):
-        worst, count = max(burst, key=_time_taken_ns), sum(line.count for line in burst)
-        took_ns, began_ns = _time_taken_ns(worst), _start_of_ns(worst)
-        took, value = duration_text(took_ns), took_ns / 1e6
+        worst = max(burst, key=_time_taken_ns)
+        count = sum(line.count for line in burst)
+        took_ns = _time_taken_ns(worst)
+        began_ns = _start_of_ns(worst)
+        took = duration_text(took_ns)
+        value = took_ns / 1e6
         # A process that is frozen during a sync logs the same, but nothing meanwhile.
         has_run = bool(_lines_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
         has_election = bisect_left(elections, began_ns) < bisect_right(elections, worst.at_ns + NS)
@@ -181,7 +185,15 @@ def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
             shown, until_ns = ((line,), None) if following is None else ((line, following), following.at_ns)
             size = _number(line, "current-db-size-bytes")
             detail = size_text(size) if size else ""
-            fault = LoggedFault("defragmentation", (member.name,), line.at_ns, until_ns, text, shown, detail=detail)
+            fault = LoggedFault(
+                cause="defragmentation",
+                members=(member.name,),
+                since_ns=line.at_ns,
+                until_ns=until_ns,
+                text=text,
+                lines=shown,
+                detail=detail,
+            )
             # The line about its end can be missing, and the next one can belong to a later defragmentation.
             unexplained_ns = (_start_of_ns(following) if following else member.end_ns) - line.at_ns
             yield fault if unexplained_ns < _PAUSE_NS else fault.known_until(line.at_ns)
@@ -202,7 +214,8 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         if all(total(_lines_between(burst, line.at_ns, line.at_ns + MINUTE_NS)) < _LARGE_READS_BYTES for line in burst):
             continue
         worst = max(burst, key=lambda line: ("remote" in line.fields, size(line)))
-        client, key = str(worst.fields.get("remote", "")).rpartition(":")[0], worst.fields.get("key")
+        client = str(worst.fields.get("remote", "")).rpartition(":")[0]
+        key = worst.fields.get("key")
         largest = max(map(size, burst))
         text = f"{member.name} sends responses of up to {size_text(largest)}"
         text += f"{f' with the keys below {key}' if key else ''}{f' to the client {client}' if client else ''}."

@@ -57,7 +57,14 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
     errors = [burst for burst in bursts if burst.level in FATAL_LEVELS or (burst.level != "warn" and not burst.peer)]
     faults = tuple(_with_refusals(_with_last_error(fault, errors), bursts) for fault in history.faults)
     leaderless = [
-        LoggedFault("no_leader", (), outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else None, "", ())
+        LoggedFault(
+            cause="no_leader",
+            members=(),
+            since_ns=outage.began_ns[0],
+            until_ns=outage.ended_ns[1] if outage.ended_ns else None,
+            text="",
+            lines=(),
+        )
         for outage in history.outages
         if not outage.is_refused
     ]
@@ -99,7 +106,8 @@ def _attributed(cluster: ClusterLogs, files: Sequence[LogFile]) -> Iterator[Burs
             ]
             names = around or list(numbers or offsets_s)
             member = cluster.names.get(burst.member) or (names[0] if len(names) == 1 else file.host)
-            peer, offset_s = cluster.names.get(burst.peer, burst.peer), offsets_s.get(member, 0)
+            peer = cluster.names.get(burst.peer, burst.peer)
+            offset_s = offsets_s.get(member, 0)
             if origins.setdefault((member, peer, burst.text, burst.first_s), file) is not file:
                 continue  # the files overlap
             yield replace(

@@ -100,7 +100,8 @@ def _inside(outer: Origin, **names: str) -> Origin:
     pod = names.get("pod")
     container = names.get("container") or pod
     programs = *outer.programs, *filter(None, [f"container {container}" if container else names.get("program")])
-    scope, is_pod = f"{outer.scope}/{outer.host}/{names.get('scope')}", bool(outer.is_pod or pod or "cri" in names)
+    scope = f"{outer.scope}/{outer.host}/{names.get('scope')}"
+    is_pod = bool(outer.is_pod or pod or "cri" in names)
     return Origin(scope, pod or names.get("host", outer.host), programs, is_pod)
 
 
@@ -114,7 +115,9 @@ class Unwrapper:
 
     def unwrap(self, items: Iterator[Any]) -> Iterator[Unwrapped]:
         """Yield what is in each of the lines and records of `exports.split`. An unfinished line has no text."""
-        section, header, comma = Origin(), list[str](), ""
+        section = Origin()
+        header = list[str]()
+        comma = ""
         for item in items:
             if not isinstance(item, str):
                 yield from self._unpack(section, "", item, 0)
@@ -128,7 +131,8 @@ class Unwrapper:
                 if (found := _HEADING.match(item)) and (comma := found["comma"]):
                     header = csv_row(item.replace("jsonPayload.", ""), iter(()), comma)
                 elif found:
-                    header, section = [], _inside(Origin(), scope=item[:500], **found.groupdict(""))
+                    header = []
+                    section = _inside(Origin(), scope=item[:500], **found.groupdict(""))
                 yield section, "", item
 
     def _open(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
@@ -140,8 +144,10 @@ class Unwrapper:
             row = (_INNER if origin.programs else _OUTER).match(text)
             if not (found := row and _ROWS[row.groups().index("")].match(text)):
                 return []
-        names, text = found.groupdict(""), text[found.end() :]
-        stamp, is_whole = names.pop("stamp", stamp), not names.pop("partial", "")
+        names = found.groupdict("")
+        text = text[found.end() :]
+        stamp = names.pop("stamp", stamp)
+        is_whole = not names.pop("partial", "")
         if "string" in names:
             with suppress(ValueError):
                 text = msgspec.json.decode(names.pop("string"), type=str)
@@ -161,7 +167,8 @@ class Unwrapper:
         return self._content(origin, docker.time, docker.log.rstrip("\r\n"), depth, is_whole=docker.log[-1:] == "\n")
 
     def _unpack(self, origin: Origin, stamp: str, value: object, depth: int) -> list[Unwrapped]:
-        lines, self.is_export = [], True
+        lines = []
+        self.is_export = True
         with suppress(RecursionError):
             for text, time, names in records(value, {}):
                 for line in text.removesuffix("\n").split("\n"):
@@ -190,7 +197,8 @@ def stamp_s(stamp: str) -> float | None:
 
 def seconds_between(earlier: str, later: str) -> float:
     """Return how far two times of syslog are apart; 0 if that is unknown."""
-    first, second = _in_year_s(earlier, _ANY_YEAR), _in_year_s(later, _ANY_YEAR)
+    first = _in_year_s(earlier, _ANY_YEAR)
+    second = _in_year_s(later, _ANY_YEAR)
     if first is None or second is None:
         return 0
     return second - first + (365 * _DAY_S if second - first < -300 * _DAY_S else 0)

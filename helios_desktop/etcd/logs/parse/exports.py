@@ -69,9 +69,12 @@ def _plain(text: str) -> str:
 
 
 def _values(texts: Iterator[str]) -> Iterator[Any]:
-    text, end, decode = "", -1, json.JSONDecoder().raw_decode
+    text = ""
+    end = -1
+    decode = json.JSONDecoder().raw_decode
     while end:
-        text, end = text[end:] + "".join(islice(texts, _DOCUMENT_CHUNKS)), 0
+        text = text[end:] + "".join(islice(texts, _DOCUMENT_CHUNKS))
+        end = 0
         with suppress(ValueError, RecursionError):
             while (found := _BETWEEN.search(text, end)) and found[0] in '{"':
                 value, end = decode(text, found.start())
@@ -100,7 +103,8 @@ def records(value: Any, outer: dict[str, Any], depth: int = 0) -> list[Record]:
             fields = outer | {"": value}
     keys = _keys("\0".join(fields)[:_MAX_NAMES])
     names = {role: str(field) for role, key in keys if (field := fields.get(key)) and type(field) is not list}
-    text, time = names.pop("text", ""), names.pop("time", "")[:_MAX_NAME]
+    text = names.pop("text", "")
+    time = names.pop("time", "")[:_MAX_NAME]
     names = {role: name[:_MAX_NAME] for role, name in names.items()}
     if text:
         return [(_plain(text).replace("\r", ""), f"{time[:10]}.{time[10:]}" if time[10:].isdigit() else time, names)]

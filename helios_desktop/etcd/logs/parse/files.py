@@ -80,7 +80,11 @@ def read_files(paths: Sequence[Path], on_progress: Callable[[int, int], None]) -
     files = reading.files
     if any(file.total for file in files):
         return files
-    file = max(files, key=lambda file: bool(file.remark), default=LogFile("The folder", "", (), (), 0, 0))
+    file = max(
+        files,
+        key=lambda file: bool(file.remark),
+        default=LogFile(name="The folder", host="", lines=(), seconds=(), total=0, unreadable=0),
+    )
     reason = file.remark or f"It has {file.found}. {_NEXT_STEP}"
     if len(files) == 1:
         raise FilesError(f"{file.name} is not an etcd log. {reason}")
@@ -147,7 +151,9 @@ class _Stream(io.RawIOBase):
     """
 
     def __init__(self, source: Any, on_bytes: Callable[[int], None], wait: Callable[[], None] = lambda: None) -> None:
-        self._source, self._on_bytes, self._wait = source, on_bytes, wait
+        self._source = source
+        self._on_bytes = on_bytes
+        self._wait = wait
         self.is_cut = False
         self.end: int | None = None
         self._position = 0
@@ -159,7 +165,8 @@ class _Stream(io.RawIOBase):
     def read(self, size: int = -1, /) -> bytes:
         size = size if 0 <= size < _CHUNK else _CHUNK
         if self._unread:
-            data, self._unread = self._unread[:size], self._unread[size:]
+            data = self._unread[:size]
+            self._unread = self._unread[size:]
             return data
         return self._next(size)
 
@@ -170,7 +177,8 @@ class _Stream(io.RawIOBase):
             # Unlike `read`, `read1` returns what was unpacked before the damage.
             data: bytes = b"" if self.is_cut else self._source.read1(size)
         except _DAMAGE:
-            self.is_cut, data = True, b""
+            self.is_cut = True
+            data = b""
         self._position += len(data)
         self._on_bytes(len(data))
         return data
@@ -182,11 +190,13 @@ class _Stream(io.RawIOBase):
 class _Reading:
     def __init__(self, total: int, on_progress: Callable[[int, int], None]) -> None:
         self.files: list[LogFile] = []
-        self._total, self._on_progress = total, on_progress
+        self._total = total
+        self._on_progress = on_progress
         self._done = self._unpacked = self._reported = self._kept = self._ranges = self._bursts = 0
 
     def read_path(self, path: Path, size: int | None, *, is_required: bool) -> None:
-        name, before = _name(path), self._done
+        name = _name(path)
+        before = self._done
         try:
             opened = nullcontext(sys.stdin.buffer) if path == STANDARD_INPUT else open_without_waiting(path)
         except OSError as error:
@@ -230,7 +240,7 @@ class _Reading:
         self._on_progress(min(self._done, self._total or self._done), self._total)
 
     def _skip(self, name: str, remark: str) -> None:
-        self.files.append(LogFile(name, "", (), (), 0, 0, remark))
+        self.files.append(LogFile(name=name, host="", lines=(), seconds=(), total=0, unreadable=0, remark=remark))
 
     def _read(self, name: str, stream: _Stream, depth: int, seekable: IO[bytes] | None = None) -> None:
         head = stream.head
@@ -249,7 +259,9 @@ class _Reading:
         elif not head:
             self._skip(name, "It is damaged." if stream.is_cut else "It is empty.")
         elif _is_binary(head):
-            self.files.append(LogFile(name, "", (), (), 0, 0, found="binary data"))
+            self.files.append(
+                LogFile(name=name, host="", lines=(), seconds=(), total=0, unreadable=0, found="binary data")
+            )
         else:
             files = parse_log(name, stream.chunks(), time.time())
             self._add(
@@ -288,7 +300,8 @@ class _Reading:
             for entry in archive.infolist():
                 if entry.is_dir():
                     continue
-                inner_name, size = _name(f"{name}/{entry.filename}"), min(entry.compress_size, left)
+                inner_name = _name(f"{name}/{entry.filename}")
+                size = min(entry.compress_size, left)
                 left -= size
                 self._count_read(size)
                 if inner := _open_entry(archive, entry):

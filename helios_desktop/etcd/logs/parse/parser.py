@@ -195,13 +195,13 @@ class _Parser:
         pod = "".join(_POD.findall(self._name))
         files = [
             LogFile(
-                self._name,
-                safe_text(origin.host or pod),
-                tuple(sorted(writer.lines, key=lambda line: line.number)),
-                tuple(joined_ranges(writer.seconds, MAX_RANGES)),
-                writer.total,
-                writer.unreadable,
-                " ".join(sorted(writer.remarks | remarks)),
+                name=self._name,
+                host=safe_text(origin.host or pod),
+                lines=tuple(sorted(writer.lines, key=lambda line: line.number)),
+                seconds=tuple(joined_ranges(writer.seconds, MAX_RANGES)),
+                total=writer.total,
+                unreadable=writer.unreadable,
+                remark=" ".join(sorted(writer.remarks | remarks)),
                 layout=POD if pod or origin.is_pod else layout_of("".join(origin.programs[-1:])),
                 warnings=tuple(writer.tally.bursts),
             )
@@ -216,7 +216,16 @@ class _Parser:
             remarks = remarks or {_ALL_DAMAGED}
         programs = _programs(origin for origin, _, _ in sample) or "an unknown program"
         found = _EXPORT if is_export else f"text from {programs}, but no line that begins like one of etcd"
-        return LogFile(self._name, "", (), (), 0, 0, " ".join(sorted(remarks)), found=found)
+        return LogFile(
+            name=self._name,
+            host="",
+            lines=(),
+            seconds=(),
+            total=0,
+            unreadable=0,
+            remark=" ".join(sorted(remarks)),
+            found=found,
+        )
 
     def _writer(self, origin: Origin) -> _Writer:
         if writer := self._writers.get(origin):
@@ -244,7 +253,8 @@ class _Parser:
 
     def _add(self, writer: _Writer, stamp: str, at_s: float, fields: Fields, length: int) -> None:
         """Count a line, and keep it if it matters. Raises `ValueError`, `KeyError` or `TypeError` if it is damaged."""
-        message, level = fields["msg"], fields["level"]
+        message = fields["msg"]
+        level = fields["level"]
         if not (_FIRST_S < at_s < _LAST_S and isinstance(message, str) and isinstance(level, str)):
             raise ValueError
         self._add_crash(writer)
@@ -265,21 +275,34 @@ class _Parser:
             self._keep(writer, self._number, at_s, fields)
         else:
             same, badness = kind.rank(fields)
-            window, key = second // writer.windows.get(kind, 1), (writer, kind, same)
+            window = second // writer.windows.get(kind, 1)
+            key = (writer, kind, same)
             flood = self._floods.get(key)
             if flood is not None and flood.window == window:
                 flood.count += 1
                 flood.last_s = at_s
                 if badness > flood.badness:
-                    flood.badness, flood.worst = badness, (self._number, at_s, fields)
+                    flood.badness = badness
+                    flood.worst = (self._number, at_s, fields)
             else:
-                self._begin_flood(key, _Flood(window, at_s, at_s, 1, badness, (self._number, at_s, fields)))
+                self._begin_flood(
+                    key,
+                    _Flood(
+                        window=window,
+                        first_s=at_s,
+                        last_s=at_s,
+                        count=1,
+                        badness=badness,
+                        worst=(self._number, at_s, fields),
+                    ),
+                )
         if second != int(writer.at_s) and not writer.is_on_copy:
             self._add_second(writer, second)
         if (level != "info" or "ts" not in fields) and not writer.is_on_copy:
             writer.tally.add(self._number, at_s, fields, len(self._writers))
         writer.total += 1
-        writer.at_s, writer.stamp = at_s, stamp
+        writer.at_s = at_s
+        writer.stamp = stamp
 
     def _add_second(self, writer: _Writer, second: int) -> None:
         seconds = writer.seconds
@@ -315,8 +338,18 @@ class _Parser:
         count: int = 1,
         span_ns: tuple[int, int] | None = None,
     ) -> None:
-        level, message = scrubbed(fields["level"]), scrubbed(fields["msg"])
-        line = LogLine(self._name, number, _ns(at_s), level, message, kept_fields(fields), count, span_ns)
+        level = scrubbed(fields["level"])
+        message = scrubbed(fields["msg"])
+        line = LogLine(
+            file=self._name,
+            number=number,
+            at_ns=_ns(at_s),
+            level=level,
+            msg=message,
+            fields=kept_fields(fields),
+            count=count,
+            span_ns=span_ns,
+        )
         if message == "starting an etcd server" and _continues_start(writer, line):
             writer.lines[-1] = replace(writer.lines[-1], fields={**writer.lines[-1].fields, **line.fields})
             return
@@ -332,7 +365,9 @@ class _Parser:
 
     def _read_text(self, origin: Origin, stamp: str, text: str) -> None:
         """Read a line that is not JSON: another format of etcd, a crash, systemd, or other output."""
-        has_end, text, program = not text.endswith(NO_END), text.removesuffix(NO_END), "".join(origin.programs[-1:])
+        has_end = not text.endswith(NO_END)
+        text = text.removesuffix(NO_END)
+        program = "".join(origin.programs[-1:])
         try:
             if fields := console_fields(text):
                 at_s = datetime.fromisoformat(fields["ts"]).timestamp()
@@ -382,7 +417,8 @@ class _Parser:
         if _CRASH.match(text):
             level = "panic"
         elif program in {"systemd", "kernel", ""} and (found := _UNIT.match(text) or _OUT_OF_MEMORY.match(text)):
-            level, text = "systemd", text if found.re is _UNIT else found[0]
+            level = "systemd"
+            text = text if found.re is _UNIT else found[0]
             writer = self._writer_named(origin, found[1])
         else:
             if writer and (program or _RUNS_ETCD.search(text)):
@@ -456,7 +492,8 @@ def _not_before_last(writer: _Writer, at_s: float) -> float:
 
 def _old_time_s(writer: _Writer, written: str, stamp: str) -> float:
     """Return the time of a line in the old text format, with the zone and the precision of its envelope."""
-    at_s, outer_s = datetime.fromisoformat(written).replace(tzinfo=UTC).timestamp(), stamp_s(stamp)
+    at_s = datetime.fromisoformat(written).replace(tzinfo=UTC).timestamp()
+    outer_s = stamp_s(stamp)
     if outer_s is None:
         writer.remarks.add(_NO_ZONE)
     else:

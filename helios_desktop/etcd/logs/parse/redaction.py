@@ -88,7 +88,8 @@ def kept_fields(fields: Fields) -> dict[str, str | int | float]:
         elif isinstance(value, bool):
             kept[name] = text = str(value).lower()
         elif isinstance(value, (int, float)) and abs(value) < 2**63:
-            kept[name], text = value, ""
+            kept[name] = value
+            text = ""
         elif isinstance(value, list):
             kept[name] = text = ",".join(scrubbed(str(item)) for item in value[:_MAX_ITEMS])[:MAX_TEXT]
         else:

@@ -45,25 +45,42 @@ class Tally:
 
     def add(self, number: int, at_s: float, fields: Fields, writers: int) -> None:
         """Count the line with this number if it is a warning or worse. So many `writers` share `MAX_BURSTS`."""
-        level, message = fields["level"], fields["msg"]
+        level = fields["level"]
+        message = fields["msg"]
         if level == "info" and _TROUBLE.search(message):
             level = "warn"  # etcd 3.4 leaves the level to the journal
         if level == "warn" and message in _REQUESTS and "error" not in fields:  # most lines of a large log
             key: object = message
-            took, error, own, peer = str(fields.get(_REQUESTS[message])), "", "", ""
+            took = str(fields.get(_REQUESTS[message]))
+            error = ""
+            own = ""
+            peer = ""
         else:
-            error, own = str(fields.get("error") or ""), str(fields.get("local-member-id", ""))[:16]
+            error = str(fields.get("error") or "")
+            own = str(fields.get("local-member-id", ""))[:16]
             text = f"{message[:MAX_TEXT]}: {error[:MAX_TEXT]}"
             if (level != "warn" and level not in SEVERE) or (level in {"warn", "error"} and ROUTINE.match(text)):
                 return
-            peer, took = _value(fields, _PEERS, _PEER)[:16], _value(fields, _DURATIONS, _TOOK)
+            peer = _value(fields, _PEERS, _PEER)[:16]
+            took = _value(fields, _DURATIONS, _TOOK)
             key = level, own, peer, _NUMBER.sub("", text)
         burst = self._open.get(key)
         if burst is None or not -_PAUSE_S < at_s - burst.last_s < _PAUSE_S:
             if len(self.bursts) * writers >= MAX_BURSTS:
-                self.bursts, self._open = condensed(self.bursts, MAX_BURSTS // writers // 2), {}
+                self.bursts = condensed(self.bursts, MAX_BURSTS // writers // 2)
+                self._open = {}
             message, error, own, peer = map(scrubbed, (message, error, own, peer))
-            burst = self._open[key] = Burst(level, message, error, own, peer, number, number, at_s, at_s)
+            burst = self._open[key] = Burst(
+                level=level,
+                message=message,
+                error=error,
+                member=own,
+                peer=peer,
+                first_number=number,
+                last_number=number,
+                first_s=at_s,
+                last_s=at_s,
+            )
             self.bursts.append(burst)
         burst.count += 1
         burst.last_number = number
@@ -91,7 +108,8 @@ def similar(bursts: Iterable[Burst], limit: int) -> list[list[Burst]]:
     groups: dict[tuple[str, ...], list[Burst]] = defaultdict(list)
     for burst in bursts:
         groups[shape(burst.message), shape(burst.error), burst.level, burst.member, burst.peer].append(burst)
-    places, turns = Counter[str](), {}
+    places = Counter[str]()
+    turns = {}
     for key, (first, *_) in groups.items():
         places[key[0]] += 1
         turns[key] = first.message == _OTHERS, places[key[0]], first.message not in MESSAGES, first.level == "warn"

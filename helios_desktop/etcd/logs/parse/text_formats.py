@@ -89,7 +89,8 @@ _OLD_MESSAGES: Final = {
 
 def _compiled(template: str) -> tuple[re.Pattern[str], list[str]]:
     first, *parts = re.split("<([a-z-]*)>", template)
-    names, texts = parts[::2], parts[1::2]
+    names = parts[::2]
+    texts = parts[1::2]
     # A field ends where the next text first occurs. That is never tried again, so the time is linear.
     fields = "".join(f"(?>(.*?){re.escape(text)})" if text else "(.*)" for text in texts)
     return re.compile(re.escape(first) + fields), names

@@ -97,7 +97,8 @@ def _merged(group: list[_Ranked]) -> LogLine:
 
 def joined_ranges(ranges: Iterable[tuple[int, int]], limit: int) -> list[tuple[int, int]]:
     """Return ranges of seconds in order and without overlap. The shortest gaps are closed until `limit` are left."""
-    joined, gap = merge_spans(ranges, 1), 1
+    joined = merge_spans(ranges, 1)
+    gap = 1
     while len(joined) > max(limit, 1):
         gap *= 2
         joined = merge_spans(joined, gap)

@@ -40,7 +40,8 @@ def correct_clocks(cluster: ClusterLogs) -> None:
         done.add(first)
         for member in queue:
             for other in sorted(peers[member] - done):
-                known, log = cluster.logs[member], cluster.logs[other]
+                known = cluster.logs[member]
+                log = cluster.logs[other]
                 offset_ns, slack_ns = offsets[member, other]
                 log.slack_ns = known.slack_ns + slack_ns
                 _shift(log, known.offset_ns + offset_ns)
@@ -83,9 +84,11 @@ def _delays(cluster: ClusterLogs, coarse: set[str]) -> _Delays:
 
 def _offset(delays: _Delays, member: str, other: str) -> tuple[int, int]:
     """Return how far the clock of `other` is ahead of that of `member`, and by how much that can be wrong."""
-    there, back = delays.get((member, other)), delays.get((other, member))
+    there = delays.get((member, other))
+    back = delays.get((other, member))
     if there and back:
-        low_ns, high_ns = -min(back), min(there)
+        low_ns = -min(back)
+        high_ns = min(there)
         if low_ns - _ROUNDING_NS <= 0 <= high_ns + _ROUNDING_NS:
             return 0, min(max(high_ns, -low_ns), _PROMPT_NS)
         if low_ns > high_ns:  # a clock drifted, or was set

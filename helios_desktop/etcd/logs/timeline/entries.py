@@ -127,7 +127,8 @@ def read_entry(line: LogLine) -> LineEntry:
         for pattern, tag in _PATTERNS:
             if found := pattern.match(line.msg, own.end()):
                 groups = found.groupdict()
-                peer, term = groups.get("peer", "").lstrip("0"), int(groups.get("term", 0))
+                peer = groups.get("peer", "").lstrip("0")
+                term = int(groups.get("term", 0))
                 return LineEntry(line.at_ns, line, tag, own[1].lstrip("0"), peer, term)
     tag = Tag.CRASH if line.level in FATAL_LEVELS else _MESSAGES.get(line.msg, Tag.OTHER)
     peer = next((as_id(line.fields[name]) for name in _PEER_FIELDS if name in line.fields), "")

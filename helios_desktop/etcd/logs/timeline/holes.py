@@ -18,18 +18,21 @@ _STEPS: Final = {
 
 def find_holes(entries: Sequence[LineEntry]) -> Iterator[tuple[int, int]]:
     """Yield the times of the lines before and after each hole, in order. Not every hole leaves a trace."""
-    process, first = _Process(), 0
+    process = _Process()
+    first = 0
     # After `grep leader`, the terms rise without these lines.
     has_terms = any(entry.tag is Tag.FOLLOWER for entry in entries)
     for index, entry in enumerate(entries):
         is_thinned = entry.line.count > 1 and entry.tag in {Tag.FOLLOWER, Tag.ELECTED, Tag.LOST}
         if entry.tag is Tag.START or is_thinned:
-            process, first = _Process(), index
+            process = _Process()
+            first = index
         elif process.rules_out(entry) or (has_terms and process.skips_term(entry)):
             pauses = [(entries[at].at_ns, entries[at + 1].at_ns) for at in range(first, index)]
             longest = max(pauses, key=lambda pause: pause[1] - pause[0])
             yield from sorted({longest, *[pause for pause in pauses if pause[1] - pause[0] > NS][-1:]})
-            process, first = _Process(), index
+            process = _Process()
+            first = index
         if process.apply(entry):
             first = index
 
@@ -47,7 +50,8 @@ class _Process:
         return entry.tag in _STEPS and 0 < self._term < entry.term - _STEPS[entry.tag]
 
     def rules_out(self, entry: LineEntry) -> bool:
-        tag, line = entry.tag, entry.line
+        tag = entry.tag
+        line = entry.line
         if tag is Tag.RAFT_START:
             return self._has_run
         if self._gone_ns is not None and entry.at_ns > self._gone_ns:
@@ -69,7 +73,8 @@ class _Process:
         elif tag is Tag.SHUTDOWN:
             self._gone_ns = entry.at_ns + _SHUTDOWN_NS
         elif tag in {Tag.ELECTED, Tag.LOST, Tag.RAFT_START}:
-            self._term, self._leader = entry.term, entry.peer if tag is Tag.ELECTED else ""
+            self._term = entry.term
+            self._leader = entry.peer if tag is Tag.ELECTED else ""
         else:
             if tag in {Tag.FOLLOWER, Tag.CANDIDATE}:
                 self._term = entry.term if entry.line.count == 1 else 0

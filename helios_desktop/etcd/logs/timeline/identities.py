@@ -117,7 +117,8 @@ class _Part:
     def span(self) -> SpanNs:
         """The time from the part's first line to its last line."""
         times = [entry.at_ns for entry in self.entries]
-        first_ns, last_ns = min(times, default=self.written[0][0]), max(times, default=0)
+        first_ns = min(times, default=self.written[0][0])
+        last_ns = max(times, default=0)
         if self.written[0][0] + NS <= first_ns:
             first_ns = self.written[0][0] + NS - 1
         return first_ns, max(first_ns, last_ns, self.written[-1][1])
@@ -134,13 +135,16 @@ def identify(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -
 
 def _split(file: LogFile) -> list[_Part]:
     entries = [read_entry(line) for line in file.lines]
-    parts, latest_ns, is_mixed = [_Part(file)], 0, False
+    parts = [_Part(file)]
+    latest_ns = 0
+    is_mixed = False
     writers = set[str]()
     for entry in entries:
         part = parts[-1]
         if entry.at_ns < latest_ns - _DISORDER_NS:
             parts.append(_Part(file))
-            latest_ns, writers = 0, set()
+            latest_ns = 0
+            writers = set()
         elif entry.tag is Tag.START:
             parts.append(_Part(file, follows=part))
         elif entry.own and part.member_id and entry.own != part.member_id:
@@ -203,11 +207,13 @@ def _adopt(parts: list[_Part]) -> None:
     for part in parts:
         before = part.follows
         if before is not None and not part.member_id and before.name in {"", part.name}:
-            part.member_id, part.cluster_id = before.member_id, before.cluster_id
+            part.member_id = before.member_id
+            part.cluster_id = before.cluster_id
     for part in reversed(parts):
         before = part.follows
         if before is not None and not before.member_id and before.name in {"", part.name}:
-            before.member_id, before.name = part.member_id, part.name
+            before.member_id = part.member_id
+            before.name = part.name
     owners: dict[str, set[str]] = defaultdict(set)
     for part in parts:
         if part.member_id:

@@ -208,7 +208,8 @@ def _setbacks(timeline: MemberTimeline) -> Iterator[tuple[str, Run, Run]]:
 
 def _is_above(run: Run, other: Run) -> bool:
     """Return whether a process wrote to a file before another one. If its times are later, the clock was set back."""
-    start, line = (run.raft_start or run.first).line, other.last.line
+    start = (run.raft_start or run.first).line
+    line = other.last.line
     return start.file == line.file and start.number < line.number
 
 

@@ -221,7 +221,12 @@ def _read_process(timeline: MemberTimeline, run: Run, entries: Sequence[LineEntr
 def _read_members(run: Run, entries: Sequence[LineEntry]) -> None:
     published = next((entry for entry in entries if entry.tag is Tag.PUBLISHED), None)
     run.is_replaying = run.is_begin_seen and published is None
-    replayed_ns = published.at_ns if published else NEVER if run.is_begin_seen else run.since_ns + _REPLAY_NS
+    if published:
+        replayed_ns = published.at_ns
+    elif run.is_begin_seen:
+        replayed_ns = NEVER
+    else:
+        replayed_ns = run.since_ns + _REPLAY_NS
     for entry in entries:
         is_replayed = entry.at_ns <= replayed_ns
         if entry.tag in {Tag.ADDED, Tag.PROMOTED, Tag.REMOVED} and entry.peer and not is_replayed:
@@ -258,7 +263,8 @@ class _Follower:
     """Follows the Raft state of one process through its lines."""
 
     def __init__(self, own: str, run: Run) -> None:
-        self._own, self._run = own, run
+        self._own = own
+        self._run = run
         self._stays: list[Stay] = []
         self._ballot: LineEntry | None = None
         self._pre_vote: LineEntry | None = None
@@ -275,7 +281,8 @@ class _Follower:
 
     def _look_back(self, entry: LineEntry) -> None:
         """Infer the state in which a log without a start begins. Any change since then would have been logged."""
-        run, first = self._run, self._first_leaving
+        run = self._run
+        first = self._first_leaving
         if first is None and entry.tag in _LEAVING:
             first = self._first_leaving = entry
         leader = entry.peer if entry.tag in {Tag.LOST, Tag.TAKES_OVER} else ""
@@ -300,7 +307,8 @@ class _Follower:
             self._leave(first)
 
     def _apply(self, entry: LineEntry) -> None:
-        tag, run = entry.tag, self._run
+        tag = entry.tag
+        run = self._run
         if tag in {Tag.FOLLOWER, Tag.PRE_CANDIDATE, Tag.CANDIDATE, Tag.LEADER, Tag.ELECTED, Tag.RAFT_START}:
             run.term = entry.term
         if tag in {Tag.PRE_CANDIDATE, Tag.PRE_VOTE}:
@@ -325,7 +333,7 @@ class _Follower:
         if last is not None and last.left is None and (last.term, last.leader) == (entry.term, leader):
             return
         self._leave(entry)
-        stay = Stay(self._own, self._run, entry.term, leader, entry, entry.at_ns)
+        stay = Stay(member=self._own, run=self._run, term=entry.term, leader=leader, first=entry, since_ns=entry.at_ns)
         if self._ballot is not None and self._ballot.term == entry.term:
             stay.ballot = self._ballot
             if self._pre_vote is not None and self._pre_vote.term == entry.term - 1:

@@ -73,7 +73,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         heavy, read, reads = _large_reads(report.measurements)
         if not heavy or report.measurements[-1].at_ns - heavy[-1].at_ns >= _LINGERS_NS:
             continue
-        since_ns, used = start_ns(heavy), heavy[-1].used_bytes or read
+        since_ns = start_ns(heavy)
+        used = heavy[-1].used_bytes or read
         usual, peak = _memory(report, since_ns)
         has_grown = peak - usual >= max(usual, _MIN_MEMORY)
         is_repeated = read >= 3 * used
@@ -150,18 +151,18 @@ RULE = Rule(
     review=(_FIND_CLIENT, _PAGE),
     graphs=(
         Graph(
-            "client_bytes",
-            "Sent to clients",
-            "B/s",
-            "What each member sends for reads, watches and backups.",
-            _sent_to_clients,
+            key="client_bytes",
+            title="Sent to clients",
+            unit="B/s",
+            explanation="What each member sends for reads, watches and backups.",
+            value=_sent_to_clients,
         ),
         Graph(
-            "memory",
-            "Memory",
-            "B",
-            "The resident memory of each member, which includes the parts of the database that it has read.",
-            lambda report: report.measurements[-1].memory_bytes,
+            key="memory",
+            title="Memory",
+            unit="B",
+            explanation="The resident memory of each member, which includes the parts of the database that it has read.",
+            value=lambda report: report.measurements[-1].memory_bytes,
         ),
     ),
     can_see=is_measured,

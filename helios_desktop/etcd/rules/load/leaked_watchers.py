@@ -26,7 +26,8 @@ def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
         rise = steady_rise(report.trend, lambda usage: usage.watchers, span_ns)
         if rise and rise.per_ns * span_ns >= max(least, share * (rise.first.watchers or 0)) / (2 if is_open else 1):
             return rise.first
-    first, last = report.trend[0], report.measurements[-1]
+    first = report.trend[0]
+    last = report.measurements[-1]
     if first.watchers is None or last.watchers is None:
         return None
     is_swollen = (last.memory_bytes or 0) >= 1.5 * (first.memory_bytes or 0) > 0
@@ -48,7 +49,8 @@ def _added_in_cluster(facts: Facts, since_ns: int) -> int:
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
-        last, is_open = report.measurements[-1], facts.recent(node, "leaked_watchers") is not None
+        last = report.measurements[-1]
+        is_open = facts.recent(node, "leaked_watchers") is not None
         if last.watchers is None or last.watchers < _MANY or not report.trend:
             continue
         first = _before_leak(report, is_open=is_open)
@@ -100,11 +102,11 @@ RULE = Rule(
     review=(Step("Find out which client was restarted or changed when the number of watchers fell."), _FIX),
     graphs=(
         Graph(
-            "watchers",
-            "Watchers",
-            "",
-            "How many watchers the clients of each member have open.",
-            lambda report: report.measurements[-1].watchers,
+            key="watchers",
+            title="Watchers",
+            unit="",
+            explanation="How many watchers the clients of each member have open.",
+            value=lambda report: report.measurements[-1].watchers,
         ),
         "memory",
     ),

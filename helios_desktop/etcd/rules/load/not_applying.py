@@ -15,7 +15,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _has_other_cause(facts: Facts, node: str) -> bool:
-    report, latest = facts.evidence.valid[node].report, facts.evidence.measurements(node)[-2:]
+    report = facts.evidence.valid[node].report
+    latest = facts.evidence.measurements(node)[-2:]
     if covers(facts, standstill(facts, report)):
         return True
     if any(measurement.is_defragmenting or measurement.is_receiving_snapshot for measurement in latest):

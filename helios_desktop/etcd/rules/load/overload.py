@@ -71,11 +71,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "pending",
-            "Waiting writes",
-            "",
-            "The writes that clients sent to each member, and that it has not applied yet.",
-            lambda report: report.measurements[-1].pending,
+            key="pending",
+            title="Waiting writes",
+            unit="",
+            explanation="The writes that clients sent to each member, and that it has not applied yet.",
+            value=lambda report: report.measurements[-1].pending,
         ),
         "lag",
     ),

@@ -44,7 +44,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return
     names = {node: ".".join(map(str, version)) for node, version in sorted(versions.items(), key=lambda item: item[1])}
     groups = {name: [node for node in names if names[node] == name] for name in names.values()}
-    oldest, newest = min(versions.values()), max(versions.values())
+    oldest = min(versions.values())
+    newest = max(versions.values())
     yield Finding(
         nodes=tuple(node for node, version in versions.items() if version != newest),
         text=f"The versions differ: {'; '.join(f'{name} on {members_text(on)}' for name, on in groups.items())}.",

@@ -32,7 +32,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     missing = {node: count for node, report in reports.items() if (count := _unexplained(facts, node, report)) > 0}
     peers = sum(member.is_started for member in facts.state.members.values()) - 1
     for node, count in missing.items():
-        nodes, report = _ends(facts, missing, peers), reports[node]
+        nodes = _ends(facts, missing, peers)
+        report = reports[node]
         counts = streak(report, lambda measurement: measurement.links is not None and measurement.links < peers)
         if len(counts) >= (_COUNTS if nodes else _COUNTS_WITHOUT_MEMBER) or facts.recent(cause="broken_link"):
             text = f"{node} has no connection to {plural(count, 'running member')}."
@@ -72,7 +73,8 @@ def _disturbed(facts: Facts) -> set[str]:
 
 def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
     """Return how many more links a member misses than there are peers with another fault."""
-    evidence, last = facts.evidence, report.measurements[-1]
+    evidence = facts.evidence
+    last = report.measurements[-1]
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
         return 0
     settled_ns = last.links_since_ns - _FIRST_LINK_NS
@@ -129,11 +131,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "links",
-            "Links",
-            "",
-            "The most peer links that each member can have working, judging by their heartbeats.",
-            lambda report: report.measurements[-1].links,
+            key="links",
+            title="Links",
+            unit="",
+            explanation="The most peer links that each member can have working, judging by their heartbeats.",
+            value=lambda report: report.measurements[-1].links,
             is_low_bad=True,
         ),
     ),

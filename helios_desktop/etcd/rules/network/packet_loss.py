@@ -29,9 +29,11 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
-    led, reports = facts.evidence.status(leader), dict(measured_members(facts))
+    led = facts.evidence.status(leader)
+    reports = dict(measured_members(facts))
     do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
-    bad, is_good = {}, {}
+    bad = {}
+    is_good = {}
     for node, report in reports.items():
         status = facts.evidence.status(node)
         if node == leader or led is None or status is None or (status.leader, status.term) != (leader, led.term):

@@ -42,7 +42,8 @@ def _slow_probes(facts: Facts) -> Iterator[Finding]:
     for ends in combinations(sorted(facts.members), 2):
         if not ((there := _long_probe(facts, *ends)) and (back := _long_probe(facts, *reversed(ends)))):
             continue
-        ms, usual_ms = min(there.value.ms, back.value.ms), min(there.value.usual_ms, back.value.usual_ms)
+        ms = min(there.value.ms, back.value.ms)
+        usual_ms = min(there.value.usual_ms, back.value.usual_ms)
         if ms >= min(BEYOND_DISTANCE_MS, _TIMES_USUAL * usual_ms):
             bad[ends] = slow_replication.slow_link(*ends, ms, there.observation)
     common = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in bad))
@@ -68,7 +69,8 @@ def _long_probe(facts: Facts, node: str, peer: str) -> Sourced[PeerRoundTrip] | 
 
 def _waiting_writes(facts: Facts) -> Iterator[Finding]:
     """A write waits for the disks, for its turn to be applied, and for a round trip. This singles out no member."""
-    evidence, nodes = facts.evidence, facts.writes.troubled
+    evidence = facts.evidence
+    nodes = facts.writes.troubled
     if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < slow_wait_s(evidence):
         return
     syncs_ms = [measurement.sync_ms or 0 for node in nodes for measurement in evidence.measurements(node)[-3:]]

@@ -43,7 +43,8 @@ def _percent(report: MemberReport) -> float | None:
 def _find(facts: Facts) -> Iterator[Finding]:
     are_all_full = all(report.measurements[-1].is_at_file_limit for _node, report in measured_members(facts))
     for node, report in measured_members(facts):
-        latest, percent = report.measurements[-1], _percent(report) or 0
+        latest = report.measurements[-1]
+        percent = _percent(report) or 0
         text = limit_text(node, latest)
         if text or percent >= (_FAR_PERCENT if facts.recent(node, "open_files") else _NEAR_PERCENT):
             yield Finding(
@@ -94,11 +95,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "open_files",
-            "Open files",
-            "%",
-            "How much of its limit of open files each member uses. Each connection counts as a file.",
-            _percent,
+            key="open_files",
+            title="Open files",
+            unit="%",
+            explanation="How much of its limit of open files each member uses. Each connection counts as a file.",
+            value=_percent,
             threshold=_NEAR_PERCENT,
         ),
     ),

@@ -67,11 +67,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "response_delay",
-            "Response delay",
-            "ms",
-            "How much longer each member takes to send its metrics than the network explains.",
-            lambda report: report.measurements[-1].delay_ms,
+            key="response_delay",
+            title="Response delay",
+            unit="ms",
+            explanation="How much longer each member takes to send its metrics than the network explains.",
+            value=lambda report: report.measurements[-1].delay_ms,
             threshold=125.0,
         ),
     ),

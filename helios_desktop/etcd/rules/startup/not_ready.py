@@ -17,20 +17,24 @@ _START_NS: Final = 15 * NS
 
 def _find(facts: Facts) -> Iterator[Finding]:
     # Without a leader, no member can finish its start.
-    for member in lost_members(facts) if facts.leadership.exists else ():
-        observer = facts.evidence.observers.get(member.id)
-        if (
-            observer is None
-            or observer.connection.changed is None
-            or observer.connection.cause is not Cause.NO_RESPONSE
-        ):
-            continue
-        stop, silent_ns = facts.during_loss(member.id, "stopped"), observer.connection.changed.received_ns
-        # After a long stop, a slow start is only its end.
-        is_late = stop is not None and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
-        if is_late or facts.recent(member.id, "not_ready"):
-            text = f"{member.id} no longer refuses connections, but does not respond."
-            yield loss(member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.connection.changed))
+    if facts.leadership.exists:
+        for member in lost_members(facts):
+            observer = facts.evidence.observers.get(member.id)
+            if (
+                observer is None
+                or observer.connection.changed is None
+                or observer.connection.cause is not Cause.NO_RESPONSE
+            ):
+                continue
+            stop = facts.during_loss(member.id, "stopped")
+            silent_ns = observer.connection.changed.received_ns
+            # After a long stop, a slow start is only its end.
+            is_late = stop is not None and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
+            if is_late or facts.recent(member.id, "not_ready"):
+                text = f"{member.id} no longer refuses connections, but does not respond."
+                yield loss(
+                    member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.connection.changed)
+                )
 
 
 RULE = Rule(

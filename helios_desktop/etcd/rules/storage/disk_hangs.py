@@ -103,11 +103,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "syncs",
-            "Log syncs",
-            "/s",
-            "How often each member syncs its log to the disk. Each write needs a sync on a majority.",
-            lambda report: per_second(report, lambda measurement: measurement.syncs),
+            key="syncs",
+            title="Log syncs",
+            unit="/s",
+            explanation="How often each member syncs its log to the disk. Each write needs a sync on a majority.",
+            value=lambda report: per_second(report, lambda measurement: measurement.syncs),
             is_low_bad=True,
         ),
     ),

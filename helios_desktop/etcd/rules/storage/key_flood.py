@@ -26,11 +26,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "keys",
-            "Keys",
-            "",
-            "How many keys exist on each member, without their old versions.",
-            lambda report: report.measurements[-1].keys,
+            key="keys",
+            title="Keys",
+            unit="",
+            explanation="How many keys exist on each member, without their old versions.",
+            value=lambda report: report.measurements[-1].keys,
         ),
         "quota",
     ),

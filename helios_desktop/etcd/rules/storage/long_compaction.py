@@ -126,11 +126,11 @@ RULE = Rule(
     review=(_READ_LOG, *_PREVENT),
     graphs=(
         Graph(
-            "compaction",
-            "Compacting",
-            "%",
-            "The share of time in which a compaction locked each member's database. A step counts when it ends.",
-            _blocked_percent,
+            key="compaction",
+            title="Compacting",
+            unit="%",
+            explanation="The share of time in which a compaction locked each member's database. A step counts when it ends.",
+            value=_blocked_percent,
         ),
         "pending",
     ),

@@ -38,11 +38,11 @@ RULE = Rule(
     ),
     graphs=(
         Graph(
-            "quota",
-            "Database",
-            "%",
-            "How much of its quota the database of each member uses. At the quota, writes are refused.",
-            _percent,
+            key="quota",
+            title="Database",
+            unit="%",
+            explanation="How much of its quota the database of each member uses. At the quota, writes are refused.",
+            value=_percent,
             threshold=100 * NEARLY_FULL,
         ),
     ),

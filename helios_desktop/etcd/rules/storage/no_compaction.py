@@ -35,7 +35,13 @@ RULE = replace(
     advice=REMEDIES[HISTORY],
     review=(CHECK_SIZES, COMPACT_REGULARLY),
     graphs=(
-        Graph("history", "History", "", "How many revisions each member has kept since its last compaction.", _history),
+        Graph(
+            key="history",
+            title="History",
+            unit="",
+            explanation="How many revisions each member has kept since its last compaction.",
+            value=_history,
+        ),
         "quota",
     ),
 )

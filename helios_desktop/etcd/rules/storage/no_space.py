@@ -33,12 +33,14 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return
     shares = {node: share for node, report in measured_members(facts) if (share := quota_share(report)) is not None}
     fullest = max(shares, key=shares.__getitem__, default=None)
-    detail, text = "space alarm", f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
+    detail = "space alarm"
+    text = f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
     percent = None
     reasons: tuple[Clue, ...] = ()
     if fullest is not None and shares[fullest] >= NEARLY_FULL:
         percent = float(round(100 * shares[fullest]))
-        detail, text = "full database", f"The database of {fullest} is full: it has reached its quota."
+        detail = "full database"
+        text = f"The database of {fullest} is full: it has reached its quota."
         report = facts.evidence.observers[fullest].report
         content = find_content(report)
         reasons = content_clues("no_space", content, report)

@@ -73,7 +73,8 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     total = sum(writes.stats.count for _measurement, writes in found)
     p99_ms = max(_p99_ms(writes) for _measurement, writes in slow)
     # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
-    p99, recommended = f"up to {latency_text(two_digits(p99_ms))}", latency_text(slow[0][1].recommended_ms)
+    p99 = f"up to {latency_text(two_digits(p99_ms))}"
+    recommended = latency_text(slow[0][1].recommended_ms)
     text = f"The disk of {node} is slow: p99 {name} {p99}; it should be below {recommended}."
     within = age_text(found[-1][0].at_ns - start_ns([found[0][0]]))
     clue = Clue(
@@ -88,7 +89,8 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))] if count else [clue]
     if late := sum(measurement.late_heartbeats for measurement in report.measurements):
         text += f" It sent {plural(late, 'heartbeat')} late."
-        shown, mark = f"It sent {plural(late, 'heartbeat')} late within {within}.", "First late heartbeats"
+        shown = f"It sent {plural(late, 'heartbeat')} late within {within}."
+        mark = "First late heartbeats"
         first_ns = next(measurement.at_ns for measurement in report.measurements if measurement.late_heartbeats)
         clues.append(
             replace(
@@ -132,7 +134,15 @@ def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
 
     explanation = f"How long the disk of each member takes to write {what}, 99th percentile."
     explanation += " It is estimated from a histogram, and can be up to twice the true value."
-    return Graph(key, f"{name[:1].upper()}{name[1:]} p99", "ms", explanation, value, slow_ms, is_estimate=True)
+    return Graph(
+        key=key,
+        title=f"{name[:1].upper()}{name[1:]} p99",
+        unit="ms",
+        explanation=explanation,
+        value=value,
+        threshold=slow_ms,
+        is_estimate=True,
+    )
 
 
 RULE = Rule(
@@ -171,11 +181,11 @@ RULE = Rule(
         _graph("wal_fsync", _WAL, "its log", 128),
         _graph("backend_commit", "backend commit", "its database", 256),
         Graph(
-            "late_heartbeats",
-            "Late heartbeats",
-            "/s",
-            "Heartbeats that a leader sent late, mostly because its disk is slow.",
-            lambda report: per_second(report, lambda measurement: measurement.late_heartbeats),
+            key="late_heartbeats",
+            title="Late heartbeats",
+            unit="/s",
+            explanation="Heartbeats that a leader sent late, mostly because its disk is slow.",
+            value=lambda report: per_second(report, lambda measurement: measurement.late_heartbeats),
         ),
     ),
     can_see=_has_written_fast,

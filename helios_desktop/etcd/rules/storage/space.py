@@ -114,8 +114,10 @@ def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _
 
 def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     """Return the forecast if the database will be full soon."""
-    latest, margin = report.measurements[-1], 2 if is_open else 1
-    used, quota = latest.used_bytes or 0, latest.quota_bytes or 0
+    latest = report.measurements[-1]
+    margin = 2 if is_open else 1
+    used = latest.used_bytes or 0
+    quota = latest.quota_bytes or 0
     grown = used - min((usage.used_bytes or 0 for usage in report.trend), default=used)
     if grown * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota - used:
         return None  # the usual case, which must be cheap
@@ -147,7 +149,12 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
 
 def _left_text(left_ns: int) -> str:
     # More digits would pretend that the forecast is exact.
-    unit_ns = MINUTE_NS if left_ns < 2 * _HOUR_NS else _HOUR_NS if left_ns < 2 * DAY_NS else DAY_NS
+    if left_ns < 2 * _HOUR_NS:
+        unit_ns = MINUTE_NS
+    elif left_ns < 2 * DAY_NS:
+        unit_ns = _HOUR_NS
+    else:
+        unit_ns = DAY_NS
     return f"full in {age_text(max(1, left_ns // unit_ns) * unit_ns)}"
 
 
@@ -169,7 +176,8 @@ def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
     """Return what was added between two samples. Only counts are known, and a few values can be very large."""
     if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
         return None
-    keys, writes = last.keys - first.keys, last.revision - first.revision
+    keys = last.keys - first.keys
+    writes = last.revision - first.revision
     if writes <= 0 or first.compact_revision is None or last.compact_revision is None:
         return None
     was_compacted = last.compact_revision > first.compact_revision
@@ -208,7 +216,8 @@ def find_content(report: MemberReport) -> SpaceUse | None:
     if not report.trend:
         return None
     last = report.trend[-1]
-    used, size = last.used_bytes or 0, last.size_bytes or 0
+    used = last.used_bytes or 0
+    size = last.size_bytes or 0
     if 0 < used <= size / 2:
         return SpaceUse(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
     first = next((usage for usage in reversed(report.trend) if 0 < (usage.used_bytes or 0) <= used / 2), None)
@@ -238,7 +247,8 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     effect = "low_space" if share >= NEARLY_FULL or cause == "low_space" else "filling_up"
     if cause not in _ROOT_CAUSES and rule != ((content and content.cause) or effect):
         return
-    latest, percent = report.measurements[-1], round(100 * share)
+    latest = report.measurements[-1]
+    percent = round(100 * share)
     sizes = size_text(latest.size_bytes or 0, latest.quota_bytes)
     text = f"The database of {node} uses {with_unit(percent, '%')} of its quota ({sizes})."
     if share < 1 and (forecast := forecast_text(report) if threat is None else _left_text(threat.left_ns)):

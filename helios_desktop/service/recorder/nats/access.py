@@ -42,7 +42,8 @@ async def find_access(servers: str, secrets: Secrets) -> NatsAccess:
     Raises:
         ValueError: An address is invalid or contains a password. The text is a message for the user.
     """
-    urls, user = [], ""
+    urls = []
+    user = ""
     for text in servers.split(","):
         # Not by `urlsplit`, which takes a password with a slash for a port and a path.
         if ":" in text.split("://", 1)[-1].rpartition("@")[0]:

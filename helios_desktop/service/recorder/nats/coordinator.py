@@ -86,7 +86,8 @@ class Peers:
         Call this every `RENEWAL_S`. Time beyond two such periods between calls is a stall of this process, and does not
         count against the other recorders. `now_s` is the current monotonic time, as in `renew`.
         """
-        stalled_s, self._checked_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S), now_s
+        stalled_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S)
+        self._checked_s = now_s
         for name, (data, seen_s) in tuple(self._seen.items()):
             is_alive = now_s - seen_s - stalled_s < EXPIRY_S
             self.renew(name, data if is_alive else b"", min(now_s, seen_s + stalled_s))
@@ -115,7 +116,8 @@ class Coordinator:
     def __init__(self, access: NatsAccess, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
         """Create the clusters. Nothing connects to NATS until `run` is called."""
         self.name = shared_name(f"{socket.gethostname()}-{_digest((address, str(journal_folder())))}")
-        self.problem, self.is_starting = "", True
+        self.problem = ""
+        self.is_starting = True
         self._nats = NatsConnection(access, allows_plain_text=all(config.allows_plain_text for config in configs))
         self._recorders = Bucket(self._nats, "helios_recorders", _KEY_TTL_S)
         self.alerts = Bucket(self._nats, "helios_alerts")
@@ -217,7 +219,8 @@ class Coordinator:
             await run_until_first_end(self._keep_renewed(), self._keep_buckets())
 
     async def _keep_renewed(self) -> None:
-        revision, connection = 0, None
+        revision = 0
+        connection = None
         while not self._nats.client.is_closed:
             began_s = time.monotonic()
             try:
@@ -229,7 +232,8 @@ class Coordinator:
                 connection = None
                 await self._nats.on_error(error)
             else:
-                self._stored_s, self._nats.error = time.monotonic(), None
+                self._stored_s = time.monotonic()
+                self._nats.error = None
                 if connection != (connection := self._nats.client.stats["reconnects"]):
                     for cluster in self.active:
                         cluster.shared_alerts.invalidate()

@@ -45,7 +45,8 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
         cluster: The cluster's name in NATS, from `shared_name`.
         live: All live recorders by name, including `recorder`.
     """
-    own, own_rank = live[recorder], _rank(recorder, cluster)
+    own = live[recorder]
+    own_rank = _rank(recorder, cluster)
 
     def replaces(other: Presence) -> bool:
         if cluster in own.watched:

@@ -212,7 +212,9 @@ class SharedRecordings:
 
         `ObjectStore.get` waits forever for missing chunks, and follows links without a limit on the size.
         """
-        data, seq, subject = bytearray(), 0, f"$O.{bucket}.C.{info.nuid}"
+        data = bytearray()
+        seq = 0
+        subject = f"$O.{bucket}.C.{info.nuid}"
         with suppress(NotFoundError):
             while len(data) < (info.size or 0) <= _MAX_BYTES:
                 chunk = await self._nats.jetstream().get_msg(f"OBJ_{bucket}", seq + 1, subject, next=True)
@@ -239,7 +241,8 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
     """Return what a file has of that time, in order. Raises `RecordingError`."""
     if not path.exists():
         return []
-    bounds, slots = list[list[int]](), set[int]()
+    bounds = list[list[int]]()
+    slots = set[int]()
     with opened(path) as reader, reading(path), reader.snapshot():
         chunks = sorted(reader.chunks_during(since_ns, until_ns), key=lambda chunk: chunk.first_ns)
         # Not only the headers: a recorder that was frozen has a gap within a chunk.
@@ -288,7 +291,8 @@ def _choose(spans: Sequence[_Span]) -> list[_Span]:
 
 def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
     """Write the spans to a new file; only `own` if the others are damaged. Return False if they are empty."""
-    created_ns, paths = time.time_ns(), list[Path]()
+    created_ns = time.time_ns()
+    paths = list[Path]()
     try:
         with tempfile.TemporaryDirectory() as folder:
             for part in _choose([*_unless_missed(own, stored), *_unless_missed(stored, own)]):

@@ -77,7 +77,8 @@ class SharedAlerts:
         finally:
             if not self._must_read:
                 await self._exchange(notifier)
-            self._notifier, self.is_loading = None, True
+            self._notifier = None
+            self.is_loading = True
 
     def check(self) -> None:
         """Schedule a write of the notifier's `shared_log` to NATS if it has changed, or a read if one is outstanding.
@@ -90,7 +91,8 @@ class SharedAlerts:
 
     def invalidate(self) -> None:
         """Make the next `check` read the notification log from NATS. Call it if updates may have been missed."""
-        self._must_read, self._stored = True, None
+        self._must_read = True
+        self._stored = None
 
     def receive(self, data: bytes) -> bool:
         """Merge a notification log from NATS into the notifier's log. Does nothing outside `sharing`.
@@ -127,7 +129,8 @@ class SharedAlerts:
         try:
             if self._must_read:
                 is_complete = self.receive(await self._bucket.get(self._key))
-                self._must_read, self._stored = False, notifier.shared_log if is_complete else None
+                self._must_read = False
+                self._stored = notifier.shared_log if is_complete else None
             if not self.is_stored:
                 log = notifier.shared_log
                 await self._bucket.put(self._key, pack(_possible(log)), _WRITE_S)
@@ -179,7 +182,8 @@ def _read(data: bytes) -> NotificationLog:
 
 def _is_possible(key: str, entry: SentAlert) -> bool:
     """Return whether a gateway can have made the entry. Others could keep back later alerts, or their ends."""
-    active, last = entry.active, entry.resolved or entry.active
+    active = entry.active
+    last = entry.resolved or entry.active
     latest_ns = time.time_ns() + _MAX_AHEAD_NS
     return (
         key == active.id == last.id

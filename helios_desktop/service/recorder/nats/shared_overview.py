@@ -45,7 +45,13 @@ def pack_overview(state: ClusterState, now_ns: EpochNs, overview: Overview, fail
     """
     rows, is_reading = overview.rows()
     return pack(
-        _SharedOverview(store(state), now_ns, list(map(_without_evidence, rows)), is_reading, frozenset(failed))
+        _SharedOverview(
+            checkpoint=store(state),
+            now_ns=now_ns,
+            rows=list(map(_without_evidence, rows)),
+            is_reading=is_reading,
+            failed=frozenset(failed),
+        )
     )
 
 

@@ -80,7 +80,8 @@ class Bucket:
         Raises one of `FAILURES` if NATS is disconnected, rejects a request, or does not respond within `REQUEST_S`.
         """
         if self._may_be_missing:
-            jetstream, replicas = self._nats.jetstream(), self._nats.access.replicas
+            jetstream = self._nats.jetstream()
+            replicas = self._nats.access.replicas
             try:
                 await jetstream.key_value(self._name)
             except NotFoundError:

@@ -118,11 +118,30 @@ def rpc_record(count: int, error_count: int, recent_ms: Sequence[float]) -> RpcR
         recent_ms: The durations of the latest round trips, oldest first. If empty, all but `error_count` is 0.
     """
     if not recent_ms:
-        return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, error_count)
+        return RpcRecord(
+            count=0,
+            last_ms=0.0,
+            min_ms=0.0,
+            max_ms=0.0,
+            avg_ms=0.0,
+            p50_ms=0.0,
+            p90_ms=0.0,
+            p99_ms=0.0,
+            error_count=error_count,
+        )
     ms = sorted(recent_ms)
     p50, p90, p99 = (_percentile(ms, fraction) for fraction in (0.5, 0.9, 0.99))
     return RpcRecord(
-        count, recent_ms[-1], ms[0], ms[-1], sum(ms) / len(ms), p50, p90, p99, error_count, tuple(recent_ms)
+        count=count,
+        last_ms=recent_ms[-1],
+        min_ms=ms[0],
+        max_ms=ms[-1],
+        avg_ms=sum(ms) / len(ms),
+        p50_ms=p50,
+        p90_ms=p90,
+        p99_ms=p99,
+        error_count=error_count,
+        recent_ms=tuple(recent_ms),
     )
 
 
@@ -152,15 +171,15 @@ class PeerTimings:
     def to_record(self, address: str) -> PeerRecord:
         """Return the statistics per type of RPC and in total, labelled with the peer's Raft `address` (`host:port`)."""
         return PeerRecord(
-            address,
-            self.append_entries.to_record(),
-            self.request_vote.to_record(),
-            self.install_snapshot.to_record(),
-            self._aggregate(),
-            self.last_contact_s,
-            self.consecutive_errors < ERRORS_UNTIL_UNREACHABLE,
-            self.consecutive_errors,
-            self.consecutive_refusals,
+            address=address,
+            append_entries=self.append_entries.to_record(),
+            request_vote=self.request_vote.to_record(),
+            install_snapshot=self.install_snapshot.to_record(),
+            aggregated=self._aggregate(),
+            last_contact_s=self.last_contact_s,
+            reachable=self.consecutive_errors < ERRORS_UNTIL_UNREACHABLE,
+            consecutive_errors=self.consecutive_errors,
+            consecutive_refusals=self.consecutive_refusals,
         )
 
     def _aggregate(self) -> RpcRecord:

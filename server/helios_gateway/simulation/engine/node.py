@@ -221,7 +221,9 @@ class SimulatedNode:
 
     def view(self) -> NodeView:
         """Return the current state of the node, as it reports it."""
-        now, raft, storage = self._event_queue.now, self.raft, self.storage
+        now = self._event_queue.now
+        raft = self.raft
+        storage = self.storage
         configuration = storage.configurations[-1][1]
         peers = [peer for peer in configuration.voters if peer != self.id]
         self._round_trips.expire(now)
@@ -275,9 +277,10 @@ class SimulatedNode:
 
     def role_changed(self, old: RaftState, new: RaftState) -> None:
         """Record and report the new role."""
-        now, term = self._event_queue.now, self.storage.term
+        now = self._event_queue.now
+        term = self.storage.term
         self.uptime.role_changed(now, old, new, term)
-        self._world.add_event(StateChanged(now, self.id, str(old), str(new), term))
+        self._world.add_event(StateChanged(at_s=now, node=self.id, old_state=str(old), new_state=str(new), term=term))
 
     def configuration_changed(self, old: Configuration, new: Configuration) -> None:
         """Add a `PeerChanged` event to the simulation for each voter that was added or removed, except this node."""
@@ -288,7 +291,11 @@ class SimulatedNode:
         ):
             for peer in peers:
                 if peer != self.id:
-                    self._world.add_event(PeerChanged(now, self.id, event_type, peer, address_of(peer)))
+                    self._world.add_event(
+                        PeerChanged(
+                            at_s=now, node=self.id, event_type=event_type, peer_id=peer, peer_address=address_of(peer)
+                        )
+                    )
 
     def committed(self, entries: list[LogEntry]) -> None:
         """Pass the entries that this node has committed as leader to `on_committed`. `Raft` calls this."""

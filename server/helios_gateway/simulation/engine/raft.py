@@ -276,13 +276,14 @@ class Raft:
         """Start a snapshot. Return False if one is being written, or if nothing was applied since the last one."""
         if self._pending_snapshot is not None or self.last_applied == self.storage.snapshot.index:
             return False
-        index, machine = self.last_applied, self.machine
+        index = self.last_applied
+        machine = self.machine
         self._pending_snapshot = RaftSnapshot(
-            index,
-            self.storage.log.term_at(index),
-            self.storage.configuration_at(index),
-            dict(machine.values),
-            machine.size_bytes,
+            index=index,
+            term=self.storage.log.term_at(index),
+            configuration=self.storage.configuration_at(index),
+            values=dict(machine.values),
+            size_bytes=machine.size_bytes,
         )
         self._environment.snapshot_started(self._pending_snapshot)
         return True
@@ -354,7 +355,8 @@ class Raft:
 
     def _campaign(self, now: float, *, is_transfer: bool) -> None:
         """Become a candidate in a new term and request votes."""
-        storage, log = self.storage, self.storage.log
+        storage = self.storage
+        log = self.storage.log
         storage.term += 1
         storage.voted_for = self.id
         self.leader = ""
@@ -443,10 +445,17 @@ class Raft:
             if now >= progress.next_snapshot_s:
                 progress.next_snapshot_s = now + self._settings.election_max_s
                 self._environment.send_request(
-                    InstallSnapshot(self.id, progress.peer, storage.term, self._next_request_id(), storage.snapshot)
+                    InstallSnapshot(
+                        sender=self.id,
+                        receiver=progress.peer,
+                        term=storage.term,
+                        request_id=self._next_request_id(),
+                        snapshot=storage.snapshot,
+                    )
                 )
             # Send a heartbeat too, or the follower would start an election while it waits for the snapshot.
-            prev_index, prev_term = log.base_index, log.base_term
+            prev_index = log.base_index
+            prev_term = log.base_term
         request_id = self._next_request_id()
         self._environment.send_request(
             AppendEntries(
@@ -459,7 +468,8 @@ class Raft:
         return self._last_request_id
 
     def _on_append_reply(self, reply: AppendReply, now: float) -> None:
-        storage, leader_state = self.storage, self.leader_state
+        storage = self.storage
+        leader_state = self.leader_state
         if reply.term != storage.term or leader_state is None:
             if reply.term > storage.term:
                 self._become_follower(reply.term, now)
@@ -553,7 +563,8 @@ class Raft:
 
     def _update_configuration(self) -> None:
         """Use the latest configuration in the log."""
-        old, new = self.configuration, self.storage.configurations[-1][1]
+        old = self.configuration
+        new = self.storage.configurations[-1][1]
         if old != new:
             self.configuration = new
             self._environment.configuration_changed(old, new)
@@ -601,7 +612,8 @@ class Raft:
 
         Only a conflict truncates the log: an old request that arrives late must not delete newer entries.
         """
-        storage, log = self.storage, self.storage.log
+        storage = self.storage
+        log = self.storage.log
         known = 0
         for index, entry in enumerate(entries, prev_index + 1):
             if index > log.last_index:
@@ -629,7 +641,8 @@ class Raft:
         )
 
     def _on_install_snapshot(self, request: InstallSnapshot, now: float) -> None:
-        storage, snapshot = self.storage, request.snapshot
+        storage = self.storage
+        snapshot = request.snapshot
         if request.term >= storage.term:
             self._on_leader_contact(request.term, request.sender, now)
             if snapshot.index > self.commit_index:

@@ -129,7 +129,7 @@ class Storage:
         self.term = 0
         self.voted_for = ""
         self.log = RaftLog()
-        self.snapshot = RaftSnapshot(0, 0, configuration, {}, 0)
+        self.snapshot = RaftSnapshot(index=0, term=0, configuration=configuration, values={}, size_bytes=0)
         self.configurations: list[tuple[int, Configuration]] = [(0, configuration)]
 
     def append(self, entry: LogEntry) -> int:
@@ -166,7 +166,8 @@ class Storage:
 
         Later entries are kept only if the log has an entry with the snapshot's index and term.
         """
-        log, index = self.log, snapshot.index
+        log = self.log
+        index = snapshot.index
         self.snapshot = snapshot
         if index <= log.last_index and log.term_at(index) == snapshot.term:
             self.configurations = [(index, snapshot.configuration), *(c for c in self.configurations if c[0] > index)]

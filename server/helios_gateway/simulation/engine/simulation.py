@@ -178,7 +178,12 @@ class Clients:
             self._sessions -= 1  # close this session
             return
         leaders = self._cluster.leaders()
-        raft = leaders[0].raft if len(leaders) == 1 else self._rng.choice(leaders).raft if leaders else None
+        if len(leaders) == 1:
+            raft = leaders[0].raft
+        elif leaders:
+            raft = self._rng.choice(leaders).raft
+        else:
+            raft = None
         self._last_request_id = request_id = self._last_request_id + 1
         draw = self._rng.random()
         # With the square, a few keys are written much more often than the others.
@@ -221,7 +226,11 @@ class Clients:
             "request_errors": MetricView("counter", "Requests that timed out", self._errors, put),
             "active_sessions": MetricView("gauge", "Open client sessions", self._sessions, None),
             "request_duration_seconds": MetricView(
-                "histogram", "Time from a request to its response", self._requests, put, tuple(self._durations_s)
+                type="histogram",
+                help="Time from a request to its response",
+                value=self._requests,
+                labels=put,
+                observations=tuple(self._durations_s),
             ),
         }
 

@@ -8,7 +8,8 @@ from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_no_link_works_to_a_member_that_can_only_send() -> None:
-    state, seen = ClusterState(), set[PeerLink]()
+    state = ClusterState()
+    seen = set[PeerLink]()
     run = read_run(RECORDINGS / f"one-way-cut{SUFFIX}")
     (cut_off,) = run.truth.marks[0].blamed
     for observation in run.product:

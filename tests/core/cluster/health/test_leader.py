@@ -48,7 +48,8 @@ def test_follower_cannot_lead_its_term_again() -> None:
     driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower", "term": 1})
     driver.wait(0.1)
     driver.status("node2")  # it still follows node1
-    assert (driver.state.health.leader, driver.state.health.leader) == (None, None)
+    assert driver.state.health.leader is None
+    assert driver.state.health.leader is None
 
 
 def test_election_is_no_leader_only_if_a_majority_knows_none() -> None:
@@ -60,7 +61,8 @@ def test_election_is_no_leader_only_if_a_majority_knows_none() -> None:
     driver.status("node1", "Follower", 2, leader="")
     driver.wait(3)
     health = driver.state.health
-    assert (health.has_leader, health.headline) == (False, "No leader, writes are stopped")
+    assert health.has_leader is False
+    assert health.headline == "No leader, writes are stopped"
 
 
 def go_status(driver: FoldDriver, state: str, last_contact_s: int) -> None:
@@ -90,7 +92,8 @@ def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> N
 
 
 def test_leader_of_half_of_the_members_cannot_write() -> None:
-    four, since_s = (*THREE, "node4"), START_S
+    four = (*THREE, "node4")
+    since_s = START_S
     driver = FoldDriver(*four)
     for term in range(2, 8):
         driver.wait(STATUS_PERIOD_S)
@@ -111,7 +114,8 @@ def test_leader_whose_gateway_is_down_still_leads_its_term() -> None:
     driver = watched(*THREE)
     driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     health = report(driver, reporting=("node2", "node3"))
-    assert (health.leader, health.level) == ("node1", Health.UNKNOWN)
+    assert health.leader == "node1"
+    assert health.level == Health.UNKNOWN
     for _number in range(3):
         driver.wait(STATUS_PERIOD_S)
         for node in ("node2", "node3"):
@@ -153,14 +157,17 @@ def test_leader_known_to_one_node_is_the_clusters_leader() -> None:
     driver.real_status("gw2:8443", node="node2")
     alone = driver.state
     driver.real_status("gw1:8443", "Leader", node="node1")
-    assert (alone.health.leader, driver.state.health.leader) == (None, "node1")
+    assert alone.health.leader is None
+    assert driver.state.health.leader == "node1"
     node3 = driver.node("node3")
     # It has no gateway: only its membership is known.
-    assert (node3.reported_ns, node3.commit_index) == (None, None)
+    assert node3.reported_ns is None
+    assert node3.commit_index is None
 
 
 def test_leader_stays_deposed_if_too_many_members_are_in_a_later_term() -> None:
-    driver, members = FoldDriver(), ("node1", "node2", "node3", "node4")
+    driver = FoldDriver()
+    members = ("node1", "node2", "node3", "node4")
     driver.live(*members)
     driver.beat(members=members)
     driver.status("node2", "Candidate", 2, leader=None, members=members)

@@ -40,7 +40,8 @@ def watching_only(node: str, writes: int) -> Plain:
 
 def test_outage_keeps_what_was_wrong_when_the_reason_changes() -> None:
     outage = updated(Plain(writes=0).state, STOPPED, 10, 20, is_refused=True, is_unapplied=True)
-    assert (outage.is_refused, outage.is_unapplied) == (True, True)
+    assert outage.is_refused is True
+    assert outage.is_unapplied is True
 
 
 def test_probable_outage_stays_probable_when_only_the_observed_members_show_it() -> None:

@@ -37,7 +37,9 @@ def seconds(outage: Outage) -> Mapping[str, float]:
 def assert_is_proved(outage: Outage, since_s: int, until_s: int) -> None:
     """Check that the outage has ended, has the true times to within about two statuses, and is not overstated."""
     times = seconds(outage)
-    assert (outage.is_proved, outage.verb, outage.is_begin_seen) == (True, "stopped", True)
+    assert outage.is_proved is True
+    assert outage.verb == "stopped"
+    assert outage.is_begin_seen is True
     assert since_s - 11 <= times["earliest"] <= since_s <= times["latest"] <= since_s + 10
     assert until_s - 10 <= times["lasted"] <= until_s
     assert (outage.ended_ns or 0) >= (START_S + until_s) * NS
@@ -50,8 +52,11 @@ def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent(
     cluster.fail(["node3"])
     cluster.run(20)
     (outage,) = cluster.state.outages
-    assert (outage.verb, outage.is_lasting, outage.is_begin_seen) == ("probably stopped", True, True)
-    assert (seconds(outage)["earliest"], seconds(outage)["latest"]) == (45, 50)
+    assert outage.verb == "probably stopped"
+    assert outage.is_lasting is True
+    assert outage.is_begin_seen is True
+    assert seconds(outage)["earliest"] == 45
+    assert seconds(outage)["latest"] == 50
 
 
 @pytest.mark.slow
@@ -288,7 +293,8 @@ def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> 
     (outage,) = cluster.state.outages
     # At 25 s they still named node1, as they would until their election timeout.
     assert 15 <= seconds(outage)["earliest"] <= 20
-    assert (outage.is_begin_seen, outage.shortest_ns) == (True, 0)
+    assert outage.is_begin_seen is True
+    assert outage.shortest_ns == 0
 
 
 def test_pushed_roles_do_not_show_that_writes_ended_with_the_last_status() -> None:
@@ -297,4 +303,5 @@ def test_pushed_roles_do_not_show_that_writes_ended_with_the_last_status() -> No
     for node in THREE:
         cluster.frame(f"{node}:8080", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
     (outage,) = cluster.state.outages
-    assert (seconds(outage)["latest"], outage.shortest_ns) == (34, 0)
+    assert seconds(outage)["latest"] == 34
+    assert outage.shortest_ns == 0

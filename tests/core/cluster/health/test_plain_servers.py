@@ -39,7 +39,10 @@ class Plain(FoldDriver):
         failing: Collection[str] = (),
     ) -> None:
         super().__init__(*map(_address, nodes))
-        self.nodes, self.spell, self.writes, self.commit = nodes, spell, writes, 100
+        self.nodes = nodes
+        self.spell = spell
+        self.writes = writes
+        self.commit = 100
         self.own: dict[str, dict[str, Any]] = {node: {} for node in nodes}
         self.silent: set[str] = set()
         self.failing = set(failing)
@@ -134,7 +137,8 @@ def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -
     cluster.fail(THREE[1:])
     seen = cluster.run(40)
     assert not any(health.level is Health.CRITICAL for health in seen)
-    assert (seen[-1].headline, seen[-1].writes) == ("node2 and node3 are not responding", Writes.WORKING)
+    assert seen[-1].headline == "node2 and node3 are not responding"
+    assert seen[-1].writes == Writes.WORKING
     cluster.writes = 0
     assert cluster.run(10)[-1].level is Health.CRITICAL
 
@@ -197,7 +201,9 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
     cluster.writes = 0
     cluster.fail(["node1", "node3"])
     for health in cluster.run(30)[8:]:
-        assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.UNKNOWN, None)
+        assert health.level == Health.CRITICAL
+        assert health.writes == Writes.UNKNOWN
+        assert health.leader is None
         assert health.text == ("2 of 3 nodes are not responding. Writes are probably stopped: a quorum needs 2 nodes.")
     assert cluster.alerts() == [(39, "critical")]
     cluster.writes = 50
@@ -245,7 +251,8 @@ def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
     cluster = Plain(writes=2)
     cluster.fail(["node3"])
     cluster.run(60)
-    cluster.writes, cluster.own["node2"] = 0, {"leader": ""}
+    cluster.writes = 0
+    cluster.own["node2"] = {"leader": ""}
     assert {health.level for health in cluster.run(90)[20:]} == {Health.CRITICAL}
 
 
@@ -302,7 +309,8 @@ def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> N
     for _status in range(4):
         driver.status("node1:8080", node="node1", leader="node3")
         driver.wait(5)
-    assert (driver.state.health.headline, driver.state.health.leader) == ("2 of 3 nodes are not responding", None)
+    assert driver.state.health.headline == "2 of 3 nodes are not responding"
+    assert driver.state.health.leader is None
 
 
 def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -> None:
@@ -323,7 +331,8 @@ def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> Non
     assert not cluster.run(3)[-1].members["node2"].is_lost
     cluster.report("node3")
     member = cluster.run(1)[-1].members["node2"]
-    assert (member.reachability, member.reason and member.reason.evidence) == (Reachability.UNREACHABLE, None)
+    assert member.reachability == Reachability.UNREACHABLE
+    assert (member.reason and member.reason.evidence) is None
 
 
 def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> None:
@@ -468,10 +477,12 @@ def test_silent_leader_is_believed_only_while_commits_continue() -> None:
     cluster = Plain()
     cluster.fail(["node1"])
     health = cluster.run(20)[-1]
-    assert (health.leader, health.members["node1"].role) == ("node1", Role.LEADER)
+    assert health.leader == "node1"
+    assert health.members["node1"].role == Role.LEADER
     cluster.writes = 0
     health = cluster.run(10)[-1]
-    assert (health.leader, health.members["node1"].role) == (None, Role.UNKNOWN)
+    assert health.leader is None
+    assert health.members["node1"].role == Role.UNKNOWN
 
 
 @pytest.mark.parametrize(("before", "pause"), [((1, 0, 0, 1), (0, 0)), ((2, 2, 2, 2), (0,))])
@@ -494,7 +505,8 @@ def test_follower_that_reports_no_term_can_name_the_leader() -> None:
     driver = FoldDriver("node2")
     driver.frame("node2", "status", {"node_id": "node2", "state": "Follower", "leader": "node1", "peers": THREE})
     driver.wait(1)
-    assert (driver.state.health.leader, driver.state.health.term) == ("node1", None)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.health.term is None
 
 
 def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due() -> None:
@@ -503,7 +515,8 @@ def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due()
     cluster.run(20)
     cluster.elect("node2", 2)
     seen = cluster.run(20)
-    assert (seen[2].leader, seen[-1].leader) == ("node2", None)
+    assert seen[2].leader == "node2"
+    assert seen[-1].leader is None
 
 
 def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early() -> None:
@@ -570,8 +583,10 @@ def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
     cluster.own |= {node: {"state": "Nonvoter"} for node in FIVE[3:]}
     health = cluster.run(15)[-1]
     member = health.members["node4"]
-    assert (health.level, health.tolerance) == (Health.HEALTHY, None)
-    assert (member.role, cluster.state.role_word(member)) == (Role.UNKNOWN, "Nonvoter")
+    assert health.level == Health.HEALTHY
+    assert health.tolerance is None
+    assert member.role == Role.UNKNOWN
+    assert cluster.state.role_word(member) == "Nonvoter"
     cluster.writes = 0
     cluster.fail(THREE[1:])
     assert cluster.run(15)[-1].level is Health.CRITICAL
@@ -614,7 +629,9 @@ def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ
 
 
 def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() -> None:
-    cluster, name, pings_ns = Plain(), _address("node2"), []
+    cluster = Plain()
+    name = _address("node2")
+    pings_ns = []
     cluster.silent.add("node2")
     for delay_s in (0, 5, 10, 15, 20):
         pings_ns.append(cluster.now_ns)
@@ -626,14 +643,17 @@ def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() ->
             cluster.frame(name, "custom_metrics", {})
         cluster.run(5)
     observer = cluster.observer(name)
-    assert (observer.is_late, observer.traffic.rtt_ns, observer.traffic.clock_offset_ns) == (True, 10 * NS, 0)
+    assert observer.is_late is True
+    assert observer.traffic.rtt_ns == 10 * NS
+    assert observer.traffic.clock_offset_ns == 0
     assert [event.node for event in cluster.events if event.type == "connection_slow"] == ["node2"]
     assert "its messages arrive late" in cluster.run(20)[-1].detail
     assert not cluster.state.open_incidents
 
 
 def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
-    cluster, name = Plain(), _address("node2")
+    cluster = Plain()
+    name = _address("node2")
     for is_answered in (True, False, False, True, True):
         cluster.text(name, PING_FRAME, Kind.SENT)
         if is_answered:
@@ -644,7 +664,8 @@ def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
 
 @pytest.mark.parametrize("commits", [1, 50])
 def test_leader_that_commits_but_does_not_apply_keeps_its_verdict_between_statuses(commits: int) -> None:
-    guide, headlines = Guide(), []
+    guide = Guide()
+    headlines = []
     guide.run(30)
     index = guide.data["commit_index"]
     for period in range(1, 9):
@@ -652,4 +673,5 @@ def test_leader_that_commits_but_does_not_apply_keeps_its_verdict_between_status
         for _second in range(5):
             guide.wait(1)
             headlines.append(guide.state.health.headline)
-    assert (set(headlines[15:]), guide.state.outages) == ({"node1 is not applying entries"}, ())
+    assert set(headlines[15:]) == {"node1 is not applying entries"}
+    assert guide.state.outages == ()

@@ -12,7 +12,8 @@ from tests.support.polled_cluster import PolledCluster
 def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> None:
     health = report(watched(*THREE), lost=("node3",))
     assert health.text == "node3 is partitioned. Writes work on node1 and node2. One more failure stops them."
-    assert (health.level, health.tolerance) == (Health.DEGRADED, 0)
+    assert health.level == Health.DEGRADED
+    assert health.tolerance == 0
 
 
 @pytest.mark.slow
@@ -29,7 +30,9 @@ def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> Non
 def test_of_two_nodes_without_contact_the_one_that_a_stopped_node_no_longer_refuses_is_partitioned(
     failing: set[str], first_step: int, partitioned: set[str]
 ) -> None:
-    driver, silent, found = FoldDriver("node1", "node2"), {"last_contact_unix": START_S}, set[str]()
+    driver = FoldDriver("node1", "node2")
+    silent = {"last_contact_unix": START_S}
+    found = set[str]()
     for step in range(2, 18):
         driver.wait(STATUS_PERIOD_S)
         for node, role, term, other in (("node1", "Leader", 1, "node2"), ("node2", "Candidate", step, "node1")):
@@ -48,7 +51,8 @@ def test_node_without_any_report_is_unreachable() -> None:
 
 @pytest.mark.parametrize("silent", [(), ("node5",), ("node4", "node5")])
 def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
-    five, since_s = (*THREE, "node4", "node5"), START_S
+    five = (*THREE, "node4", "node5")
+    since_s = START_S
     driver = FoldDriver(*five)
     for _number in range(4):
         driver.wait(STATUS_PERIOD_S)
@@ -83,7 +87,8 @@ def test_restarted_member_leaves_it_known_that_writes_work() -> None:
 
 def test_late_report_shows_when_the_peer_responded_by_the_clock_of_the_gateway() -> None:
     driver = watched("node1")
-    made_s, stamp = START_S + 15, {"timestamp": "2027-01-15T08:00:15Z"}
+    made_s = START_S + 15
+    stamp = {"timestamp": "2027-01-15T08:00:15Z"}
     driver.wait(6)
     contacts = [peer(node) | {"last_contact_unix": made_s} for node in ("node2", "node3")]
     driver.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 15}, **stamp)
@@ -98,7 +103,8 @@ def test_candidate_that_never_wins_may_be_partitioned() -> None:
         for node in THREE:
             driver.status(node, "Candidate", term, leader="")
     health = viewed(driver).health
-    assert (health.has_leader, health.tolerance) == (False, None)
+    assert health.has_leader is False
+    assert health.tolerance is None
     assert {member.reachability for member in health.members.values()} == {Reachability.UNKNOWN}
 
 
@@ -131,7 +137,8 @@ def test_member_takes_part_although_its_gateway_refuses_connections() -> None:
     driver = watched(*THREE)
     driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
     health = report(driver, reporting=("node1", "node2"))
-    assert (health.members["node3"].reachability, health.level) == (Reachability.REACHABLE, Health.HEALTHY)
+    assert health.members["node3"].reachability == Reachability.REACHABLE
+    assert health.level == Health.HEALTHY
     assert driver.node("node3").is_stale
     assert "node_unreachable" not in types(driver.events)
 
@@ -142,7 +149,9 @@ def test_member_is_reachable_again_only_when_the_leader_hears_it() -> None:
     assert [name for name in types(driver.events) if name.startswith("node_")] == ["node_unreachable"]
     report(driver)
     lost, back = (event for event in driver.events if event.type.startswith("node_"))
-    assert (lost.node, back.type, back.node) == ("node3", "node_reachable", "node3")
+    assert lost.node == "node3"
+    assert back.type == "node_reachable"
+    assert back.node == "node3"
 
 
 @pytest.mark.parametrize(("do_peers_reach_them", "level"), [(False, Health.CRITICAL), (True, Health.UNKNOWN)])
@@ -171,7 +180,8 @@ def test_member_whose_partition_heals_is_not_unreachable_in_between(cut_s: int) 
     cluster.run(5)
     spans = [span.reachability for span in cluster.state.role_spans["b"]]
     assert Reachability.PARTITIONED in spans
-    assert (Reachability.UNREACHABLE not in spans, spans[-1]) == (True, Reachability.REACHABLE)
+    assert (Reachability.UNREACHABLE not in spans) is True
+    assert spans[-1] == Reachability.REACHABLE
 
 
 @pytest.mark.slow

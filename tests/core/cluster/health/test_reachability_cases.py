@@ -135,7 +135,8 @@ def test_unknown_role_of_a_majority_casts_no_doubt_on_a_follower() -> None:
 
 
 def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> None:
-    gateways, members = Plain(), PolledCluster(calm_s=0)
+    gateways = Plain()
+    members = PolledCluster(calm_s=0)
     gateways.fail(THREE)
     members.change("c", is_learner=True)
     members.run(10)

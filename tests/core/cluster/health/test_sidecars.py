@@ -24,7 +24,9 @@ def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> 
 def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
     cluster = Plain(failing=["node2"])
     (incident,) = cluster.state.open_incidents
-    assert (incident.cause, incident.nodes, incident.is_begin_seen) == ("silent", ("node2",), False)
+    assert incident.cause == "silent"
+    assert incident.nodes == ("node2",)
+    assert incident.is_begin_seen is False
     assert [level for _at, level in cluster.alerts()] == ["warning"]
 
 
@@ -66,26 +68,27 @@ def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_
 @pytest.mark.slow
 @pytest.mark.parametrize("sends_errors", [True, False])
 def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_without_a_status(sends_errors: bool) -> None:
-    cluster, seen = Plain(), []
+    cluster = Plain()
+    seen = []
     (cluster.failing if sends_errors else cluster.silent).update(THREE[:2])
     for _second in range(40):
         for node in THREE:
             cluster.frame(f"{node}:8080", "pong", None)
         seen += cluster.run(1)
     assert len({health.text for health in seen[15:]}) == 1
-    assert (seen[-1].writes, seen[-1].leader) == (Writes.WORKING, "node1")
+    assert seen[-1].writes == Writes.WORKING
+    assert seen[-1].leader == "node1"
 
 
 def test_time_without_statuses_is_not_called_time_without_writes() -> None:
     cluster = Plain()
-    cluster.failing, cluster.writes = set(THREE), 0
+    cluster.failing = set(THREE)
+    cluster.writes = 0
     cluster.run(45)
     cluster.failing = set()
     seen = cluster.run(10)
-    assert (seen[0].writes_text, seen[-1].writes_text) == (
-        "No writes seen yet.",
-        "No writes for 10\N{NO-BREAK SPACE}s.",
-    )
+    assert seen[0].writes_text == "No writes seen yet."
+    assert seen[-1].writes_text == "No writes for 10\N{NO-BREAK SPACE}s."
 
 
 @pytest.mark.slow
@@ -100,5 +103,6 @@ def test_restart_that_reaches_back_into_a_closed_incident_states_no_upper_bound(
     cluster.report_uptime("node1", 1)
     cluster.run(40)
     _election, restart = incident_rows(cluster.events)
-    assert (restart.duration, [row.duration for row in rows_of_incident(restart)]) == ("", [""])
+    assert restart.duration == ""
+    assert [row.duration for row in rows_of_incident(restart)] == [""]
     assert " for " not in restart.summary

@@ -32,11 +32,15 @@ def test_idle_cluster_whose_gateways_return_with_their_old_uptimes_had_no_outage
     come_back(cluster, silent, OLD_UPTIME_S)
     cluster.run(60)
     (row,) = incident_rows(cluster.events)
-    assert (cluster.state.outages, row.incident.record()["outages"]) == ((), [])
-    assert (row.severity, row.writes, len(row.incident.withdrawn_outages)) == (Severity.WARNING, "", 1)
+    assert cluster.state.outages == ()
+    assert row.incident.record()["outages"] == []
+    assert row.severity == Severity.WARNING
+    assert row.writes == ""
+    assert len(row.incident.withdrawn_outages) == 1
     assert [inner.type for inner in rows_of_incident(row)] == ["fault", "fault"]
     *_earlier, alarm, closing = replay_with_history(cluster.observations, 0)[1].notifications
-    assert (alarm.level, closing.level) == ("critical", "resolved")
+    assert alarm.level == "critical"
+    assert closing.level == "resolved"
     assert "only the gateways" in alarm.text
     assert closing.text.endswith(WITHDRAWAL)
 
@@ -113,7 +117,8 @@ def test_withdrawn_outage_is_restored_if_the_nodes_were_back_before_their_gatewa
     cluster.run(50)
     (row,) = incident_rows(cluster.events)
     (outage,) = cluster.state.outages
-    assert (row.incident.outages, row.incident.withdrawn_outages) == ((outage,), ())
+    assert row.incident.outages == (outage,)
+    assert row.incident.withdrawn_outages == ()
 
 
 def test_guess_is_withdrawn_although_the_monitor_saw_nothing_for_a_while() -> None:

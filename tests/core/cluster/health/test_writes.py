@@ -24,7 +24,8 @@ def test_leader_without_writes_is_idle_and_healthy() -> None:
     driver = FoldDriver("node1")
     verdicts = [lead(driver, 100, 100) for _status in range(12)]
     assert Writes.WORKING not in verdicts
-    assert (verdicts[-1], driver.state.health.level) == (Writes.IDLE, Health.HEALTHY)
+    assert verdicts[-1] == Writes.IDLE
+    assert driver.state.health.level == Health.HEALTHY
     assert lead(driver, 101, 101) is Writes.WORKING
 
 
@@ -40,10 +41,12 @@ def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
     lead(driver, 100, 100)
     verdicts = [lead(driver, 100, 101) for _status in range(4)]
     assert verdicts[0] is not Writes.STOPPED  # the entry may have been appended just before
-    assert (verdicts[-1], driver.state.health.level) == (Writes.STOPPED, Health.CRITICAL)
+    assert verdicts[-1] == Writes.STOPPED
+    assert driver.state.health.level == Health.CRITICAL
     assert lead(driver, 101, 101) is Writes.WORKING
     (outage,) = driver.state.outages
-    assert (outage.is_leaderless, outage.ended_ns is None) == (False, False)
+    assert outage.is_leaderless is False
+    assert (outage.ended_ns is None) is False
 
 
 def test_waiting_entries_of_a_follower_prove_nothing() -> None:
@@ -60,7 +63,9 @@ def test_no_quorum_stops_writes() -> None:
     for node in ("node2", "node3"):
         driver.frame(node, "error", STOPPED)
     health = report(driver, lost=("node2", "node3"), reporting=("node1",), is_writing=False)
-    assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.STOPPED, None)
+    assert health.level == Health.CRITICAL
+    assert health.writes == Writes.STOPPED
+    assert health.leader is None
 
 
 def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum() -> None:
@@ -68,14 +73,16 @@ def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum(
     for term in range(2, 8):
         driver.status("node3", "Candidate", term, leader="")
         driver.wait(STATUS_PERIOD_S)
-    assert (driver.state.health.writes, driver.state.health.level) == (Writes.UNKNOWN, Health.CRITICAL)
+    assert driver.state.health.writes == Writes.UNKNOWN
+    assert driver.state.health.level == Health.CRITICAL
     assert not any(outage.is_proved for outage in driver.state.outages)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("login_s", range(1, 9))
 def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int) -> None:
-    cluster, levels = PolledCluster(calm_s=0, connecting="bc"), []
+    cluster = PolledCluster(calm_s=0, connecting="bc")
+    levels = []
     for second in range(15):
         if second == login_s:
             cluster.connect("b")
@@ -128,7 +135,8 @@ def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> N
         driver.real_status("node2", role, term, commit)
         driver.wait(5)
     (outage,) = driver.state.outages
-    assert (outage.shortest_ns, outage.ended_ns is None) == (0, False)
+    assert outage.shortest_ns == 0
+    assert (outage.ended_ns is None) is False
 
 
 def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
@@ -172,4 +180,5 @@ def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched
         driver.real_status("node1", role, term)
         driver.real_status("node2", term=term)
         driver.wait(5)
-    assert (driver.state.health.leader, driver.state.health.writes) == (None, Writes.IDLE)
+    assert driver.state.health.leader is None
+    assert driver.state.health.writes == Writes.IDLE

@@ -29,7 +29,8 @@ def only(driver: FoldDriver, event_type: str) -> Event:
 
 def test_events_are_related_only_by_their_evidence() -> None:
     driver = election()
-    lost, elected = only(driver, "leader_lost"), only(driver, "leader_change")
+    lost = only(driver, "leader_lost")
+    elected = only(driver, "leader_change")
     stopped = only(driver, "node_unreachable")
     assert relation(lost, elected) is Relation.END
     assert relation(elected, lost) is Relation.BEGINNING

@@ -58,7 +58,8 @@ def test_stopped_node_is_unreachable_without_a_term() -> None:
     driver.frame("node3", "error", STOPPED)
     driver.wait(2)
     last = role_intervals(driver.state.role_spans["node3"], driver.now_ns)[-1]
-    assert (last.reachability, last.term) == (Reachability.UNREACHABLE, None)
+    assert last.reachability == Reachability.UNREACHABLE
+    assert last.term is None
 
 
 def test_removed_member_keeps_its_role_history() -> None:
@@ -120,7 +121,8 @@ def test_oldest_roles_of_a_node_are_dropped() -> None:
     spans: Mapping[str, Spans] = {}
     for at_ns in range(MAX_ROLE_SPANS + 10):
         spans = seen(spans, at_ns, at_ns, steady=Role.FOLLOWER, unstable=Role.CANDIDATE)
-    assert (len(spans["unstable"]), len(spans["steady"])) == (MAX_ROLE_SPANS, 1)
+    assert len(spans["unstable"]) == MAX_ROLE_SPANS
+    assert len(spans["steady"]) == 1
     assert [spans[node][0].since_ns for node in ("unstable", "steady")] == [10, 0]
 
 

@@ -41,7 +41,8 @@ def test_deleted_metrics_make_room_and_leave_the_memory() -> None:
     fake = with_metrics(1)
     for node in NODES[1:]:
         fake.frame(node, "custom_metrics", {"m0": None})
-    stored, checkpoint = versions(fake.monitor.series), new_samples(fake.monitor.series, {})
+    stored = versions(fake.monitor.series)
+    checkpoint = new_samples(fake.monitor.series, {})
     for number in range(4 * MAX_NAMES):
         fake.now_s += 0.01
         fake.frame("node1", "custom_metrics", {f"m{number - 1}": None, f"m{number}": {"type": "gauge", "value": 1}})
@@ -52,7 +53,8 @@ def test_deleted_metrics_make_room_and_leave_the_memory() -> None:
 
 def test_any_checkpoint_has_a_gauge_that_was_sent_long_ago_and_its_end() -> None:
     fake = with_metrics(8)
-    store, key = fake.monitor.series, SeriesKey("gauge", "m7", "value", "node2")
+    store = fake.monitor.series
+    key = SeriesKey("gauge", "m7", "value", "node2")
     stored = versions(store)
     go_on(fake, 100)
     lasting = new_samples(store, stored)
@@ -65,7 +67,8 @@ def test_any_checkpoint_has_a_gauge_that_was_sent_long_ago_and_its_end() -> None
 
 
 def test_latency_is_that_of_a_follower_only_until_the_leader_sends_its_own() -> None:
-    fake, senders = with_metrics(0), []
+    fake = with_metrics(0)
+    senders = []
     for node in ("node3", "node1", "node3"):
         fake.wait(1)
         fake.frame(node, "latency", EXAMPLES["latency"])
@@ -93,7 +96,8 @@ def test_rare_statuses_have_a_rate_of_commits() -> None:
 
 
 def test_value_that_cannot_be_drawn_or_was_reset_ends_the_one_before() -> None:
-    fake, stats = with_metrics(0), EXAMPLES["latency"]["aggregated"]["append_entries"]
+    fake = with_metrics(0)
+    stats = EXAMPLES["latency"]["aggregated"]["append_entries"]
     for value, count in ((5, 9), (1e300, 0)):
         fake.wait(1)
         fake.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": value}})

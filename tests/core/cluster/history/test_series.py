@@ -44,9 +44,11 @@ def breaks(series: Series | None) -> list[float]:
 
 @pytest.mark.slow
 def test_samples_are_split_at_any_nanosecond() -> None:
-    rng, began_ns = random.Random(5), 1_800_000_000 * NS
+    rng = random.Random(5)
+    began_ns = 1_800_000_000 * NS
     times_ns = sorted(rng.randrange(began_ns, began_ns + 60 * NS) for _sample in range(500))
-    book, key = SeriesStore(), SeriesKey("lag", "node1", "value")
+    book = SeriesStore()
+    key = SeriesKey("lag", "node1", "value")
     book.put(key, series := Series())
     for at_ns in times_ns:
         series.append(at_ns / NS, 1.0, origin="node1", is_after_gap=False)
@@ -64,7 +66,8 @@ def test_latest_samples_are_contiguous(count: int) -> None:
     expected = [float(number) for number in range(max(0, count - CAPACITY), count)]
     assert series.times_s.tolist() == expected
     assert series.values.tolist() == [2 * time_s for time_s in expected]
-    assert (len(series), series.version) == (len(expected), count)
+    assert len(series) == len(expected)
+    assert series.version == count
 
 
 def test_invalid_or_older_value_is_not_added() -> None:
@@ -181,7 +184,8 @@ def test_mix_of_all_rpcs_has_its_own_series() -> None:
         driver.wait(4)
         driver.real_status("node1", "Leader", **mixed(3.5))
     mix = SeriesKey("peer", "node2", "p50", rpc=ALL_RPCS)
-    assert (values(driver, mix), values(driver, replace(mix, rpc=""))) == ([3.0, 3.5], [1.5, 1.6])
+    assert values(driver, mix) == [3.0, 3.5]
+    assert values(driver, replace(mix, rpc="")) == [1.5, 1.6]
     assert breaks(driver.series.get(mix)) == [21]
 
 
@@ -317,7 +321,8 @@ def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() 
     def tail(origin: str) -> SeriesTail:
         return replace(filled(2).tail(0), origin=origin)
 
-    node2, node3 = SeriesKey("peer", "node2", "p50"), SeriesKey("peer", "node3", "p50")
+    node2 = SeriesKey("peer", "node2", "p50")
+    node3 = SeriesKey("peer", "node3", "p50")
     stored = [
         ({"kind": "messages", "name": "", "stat": "value", "observer": "node1"}, tail("node1 ")),
         (node2, tail("node1 mixture")),
@@ -345,7 +350,8 @@ def test_metrics_have_one_sample_per_message() -> None:
 
 
 def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
-    driver, passed_s = FoldDriver(), 0
+    driver = FoldDriver()
+    passed_s = 0
     driver.live("node1")
     for wait_s in (4, 6, 4, 6, 4, 6):
         driver.wait(wait_s)
@@ -433,7 +439,8 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
 
 def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
     times_s = np.arange(10.0)
-    assert (longest_gap_s(times_s, 5, 11), longest_gap_s(times_s, 5, 29)) == (0, 20)
+    assert longest_gap_s(times_s, 5, 11) == 0
+    assert longest_gap_s(times_s, 5, 29) == 20
 
 
 def test_rates_of_a_follower_are_not_connected_to_those_of_the_leader() -> None:

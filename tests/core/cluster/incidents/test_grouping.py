@@ -24,12 +24,16 @@ def test_stopped_member_is_one_incident_until_it_is_back() -> None:
     stopped_ns = driver.now_ns
     stop(driver, "node3")
     (begun,) = driver.state.open_incidents
-    assert (begun.cause, begun.nodes, begun.severity) == ("stopped", ("node3",), Severity.WARNING)
+    assert begun.cause == "stopped"
+    assert begun.nodes == ("node3",)
+    assert begun.severity == Severity.WARNING
     assert stopped_ns - STATUS_PERIOD_S * NS <= begun.since_ns <= stopped_ns
     for _report in range(5):
         report(driver)
     (ended,) = incidents(driver)
-    assert (ended.key, ended.until_ns is None, ended.outage) == (begun.key, False, None)
+    assert ended.key == begun.key
+    assert (ended.until_ns is None) is False
+    assert ended.outage is None
     assert not driver.state.open_incidents
 
 
@@ -50,14 +54,17 @@ def test_incident_that_comes_back_soon_continues() -> None:
     report(driver)
     stop(driver, "node3")
     (incident,) = incidents(driver)
-    assert (len(incident.faults), incident.until_ns) == (2, None)
+    assert len(incident.faults) == 2
+    assert incident.until_ns is None
 
 
 def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
     driver = watched(*THREE)
     stop(driver, "node1", "node2", 2)
     (incident,) = driver.state.open_incidents
-    assert (incident.cause, incident.main.was_leader, incident.new_leader) == ("stopped", True, "node2")
+    assert incident.cause == "stopped"
+    assert incident.main.was_leader is True
+    assert incident.new_leader == "node2"
     assert driver.state.outages == (incident.outage,)
     assert len(incidents(driver)) == 1
 
@@ -72,6 +79,7 @@ def test_duration_of_an_outage_contains_the_truth(lasted_ms: int, ended_ms: int 
 
 
 def test_longest_outage_has_the_highest_upper_limit_unless_that_hides_a_certain_one() -> None:
-    brief, vague = Outage((0, NS), 2 * NS, 3 * NS), Outage((0, 0), 0, 20 * NS)
+    brief = Outage((0, NS), 2 * NS, 3 * NS)
+    vague = Outage((0, 0), 0, 20 * NS)
     certain = Outage((0, NS), 16 * NS, 17 * NS)
     assert brief.weight < vague.weight < certain.weight

@@ -24,7 +24,8 @@ from tests.support.real_faults import real_fault
 def test_freeze_after_a_restart_is_a_fault_of_its_own(
     name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
 ) -> None:
-    state, resolved = ClusterState(), []
+    state = ClusterState()
+    resolved = []
     for observation in real_fault(f"{name}.json.xz"):
         state, events = fold(state, observation)
         resolved += [item.body for item in events if isinstance(item.body, Incident) and item.body.until_ns is not None]

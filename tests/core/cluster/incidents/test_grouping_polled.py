@@ -138,7 +138,8 @@ def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_l
     cluster.connect("c")
     cluster.run(40)
     (stop,) = cluster.incidents
-    assert (stop.cause, ((stop.until_ns or 0) - stop.since_ns) / NS) == ("stopped", 22)
+    assert stop.cause == "stopped"
+    assert ((stop.until_ns or 0) - stop.since_ns) / NS == 22
 
 
 @pytest.mark.slow
@@ -192,5 +193,7 @@ def test_member_that_is_partitioned_and_then_stopped_has_one_fault_after_the_oth
     cluster.run(10)
     (incident,) = cluster.incidents
     first, second = incident.faults
-    assert (first.cause, second.cause, first.until_ns) == ("partitioned", "stopped", second.since_ns)
+    assert first.cause == "partitioned"
+    assert second.cause == "stopped"
+    assert first.until_ns == second.since_ns
     assert abs(second.since_ns - stopped_ns) <= 2 * NS

@@ -33,7 +33,8 @@ class Findings:
 
     def __init__(self) -> None:
         self.state = PolledCluster().state
-        self._evidence, self._alerts = Evidence(self.state), Alerts()
+        self._evidence = Evidence(self.state)
+        self._alerts = Alerts()
         self.incidents: dict[tuple[str, int], Incident] = {}
 
     def hold(self, ticks: int, *found: str, tick_s: int = 1) -> list[Alert]:
@@ -66,7 +67,8 @@ class Findings:
         if (before := self.incidents.get(incident.key)) is not None:
             assert not before.is_closed
             for old, new in zip(before.spans, incident.spans[: len(before.spans)], strict=True):
-                assert (old.key, old.since_ns) == (new.key, new.since_ns)
+                assert old.key == new.key
+                assert old.since_ns == new.since_ns
                 assert old.until_ns <= new.until_ns if old.is_open else old == new
         assert incident.since_ns <= (incident.over_ns or self.state.now_ns) <= self.state.now_ns
         self.incidents[incident.key] = incident
@@ -81,7 +83,8 @@ CAUSES: Final = st.sampled_from([*LOSSES, *CRITICAL, "slow_disk", "crash_loop", 
     st.lists(st.tuples(st.sampled_from([1, 2, 5, 29, 31]), st.dictionaries(st.sampled_from("abc"), CAUSES)), max_size=8)
 )
 def test_each_loss_is_named_and_announced_and_each_alert_is_resolved(steps: list[tuple[int, dict[str, str]]]) -> None:
-    cluster, sent = Findings(), list[Alert]()
+    cluster = Findings()
+    sent = list[Alert]()
     for ticks, causes in steps:
         sent += cluster.hold(ticks, *(f"{cause} {node}" for node, cause in causes.items()))
     sent += cluster.hold(32)
@@ -105,7 +108,8 @@ def test_death_of_a_member_with_a_slow_disk_is_announced() -> None:
     assert cluster.hold(60, "slow_disk b") == []
     (slow,) = cluster.hold(15, "slow_disk b")
     (dead,) = cluster.hold(4, "unreachable b")
-    assert (dead.number, dead.text) == (slow.number, "b is unreachable; before that, b had a slow disk.")
+    assert dead.number == slow.number
+    assert dead.text == "b is unreachable; before that, b had a slow disk."
     assert cluster.hold(20, "stopped b") == []  # only the cause has become clearer
 
 
@@ -144,7 +148,8 @@ def test_member_that_is_down_for_long_does_not_absorb_later_faults() -> None:
     cluster = Findings()
     (first,) = cluster.hold(3, "stopped a", tick_s=STANDING_NS // NS // 2)
     (second,) = cluster.hold(5, "stopped a", "frozen b", "no_leader")
-    assert (first.nodes, second.nodes) == (("a",), ("b",))
+    assert first.nodes == ("a",)
+    assert second.nodes == ("b",)
     assert [alert.number for alert in cluster.hold(32, "stopped a")] == [second.number]
 
 
@@ -180,7 +185,9 @@ def test_at_least_is_true_of_the_shorter_fault() -> None:
 
 
 def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
-    (loss,), (slowness,), restarted = Findings().hold(5, "stopped a"), Findings().hold(90, "slow_disk a"), Findings()
+    (loss,) = Findings().hold(5, "stopped a")
+    (slowness,) = Findings().hold(90, "slow_disk a")
+    restarted = Findings()
     restarted.hold(3, "slow_disk b")
     assert seems_over(loss.key, loss.nodes, restarted.state, [name for name, _occurrence in loss.troubles])
     assert not seems_over(
@@ -191,9 +198,11 @@ def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
 def test_incident_that_opens_at_the_check_which_ends_the_last_one_gets_its_own_alert() -> None:
     cluster = Findings()
     cluster.hold(5, "stopped a")
-    found, now_ns = find_conditions(cluster.state), cluster.state.now_ns
+    found = find_conditions(cluster.state)
+    now_ns = cluster.state.now_ns
     alerts, (first,) = check_alerts(Alerts(), found, now_ns)
     with_end = replace(found, ended={first.key: EndedCondition("", now_ns)})
     alerts, (resolved,) = check_alerts(alerts, with_end, now_ns + 40 * NS)
     alerts, (second,) = check_alerts(alerts, found, now_ns + 41 * NS)
-    assert (resolved.until_ns, second.number) == (now_ns, first.number + 1)
+    assert resolved.until_ns == now_ns
+    assert second.number == first.number + 1

@@ -23,7 +23,9 @@ def test_each_message_is_one_event() -> None:
     driver = FoldDriver("node1")
     for message_type in ("pong", "custom_metrics", "brand_new"):
         (event,) = driver.frame("node1", message_type, {}, timestamp="2024-01-15T10:30:00Z")
-        assert (event.type, event.timestamp, event.observer) == (message_type, "2024-01-15T10:30:00Z", "node1")
+        assert event.type == message_type
+        assert event.timestamp == "2024-01-15T10:30:00Z"
+        assert event.observer == "node1"
         assert not event.is_derived
 
 
@@ -34,7 +36,8 @@ def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None
         assert event.type == "malformed"
         assert isinstance(event.body, Malformed)
         assert event.body.raw == text
-    assert (driver.observer("node1").traffic.malformed, driver.observer("node1").traffic.messages) == (2, 2)
+    assert driver.observer("node1").traffic.malformed == 2
+    assert driver.observer("node1").traffic.messages == 2
 
 
 def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
@@ -111,7 +114,8 @@ def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
     driver = FoldDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.text("node1", '{"type":"pong","timestamp":"noon"}')
-    assert (driver.observer("node1").traffic.rtt_ns, driver.observer("node1").traffic.clock_offset_ns) == (0, None)
+    assert driver.observer("node1").traffic.rtt_ns == 0
+    assert driver.observer("node1").traffic.clock_offset_ns is None
 
 
 def test_message_rate_covers_the_last_ten_seconds() -> None:
@@ -145,7 +149,9 @@ def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
     assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
     off = driver.observer("node1").traffic.topics[Topic.STATUS]
-    assert (off.requested, off.is_confirmed, off.requested_ns) == (False, False, driver.now_ns)
+    assert off.requested is False
+    assert off.is_confirmed is False
+    assert off.requested_ns == driver.now_ns
     driver.wait(9)
     driver.status("node1")
     assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
@@ -174,7 +180,10 @@ def test_disconnecting_begins_a_gap() -> None:
     driver = three_live()
     driver.phase("node1", Phase.CLOSED, Cause.ASKED)
     (gap,) = driver.state.gaps
-    assert (gap.observer, gap.cause, gap.since_ns, gap.until_ns) == ("node1", "disconnected", driver.now_ns, None)
+    assert gap.observer == "node1"
+    assert gap.cause == "disconnected"
+    assert gap.since_ns == driver.now_ns
+    assert gap.until_ns is None
 
 
 def test_topics_turned_on_together_each_end_their_gap() -> None:
@@ -195,7 +204,8 @@ def test_missing_message_is_a_gap_of_unknown_size() -> None:
     message, gap = driver.frame("node1", "custom_metrics", {}, boot="a", seq=20, prev=14)
     assert message.type == "custom_metrics"
     assert gap.body == Gap("node1", "lost", since_ns, driver.now_ns)
-    assert (gap.is_derived, gap.timestamp) == (True, "")
+    assert gap.is_derived is True
+    assert gap.timestamp == ""
     assert driver.state.gaps == (gap.body,)
     assert driver.observer("node1").traffic.lost == 1
 
@@ -260,22 +270,14 @@ def test_connection_state_keeps_its_login_path() -> None:
         (event,) = driver.see(connection_observation("node1", 1, driver.now_ns, change))
         assert event.body == ConnectionEvent(change.phase, change.cause, "no", change.attempt, change.retry_at_ns)
         reported = driver.observer("node1")
-        assert (
-            reported.connection.phase,
-            reported.connection.cause,
-            reported.connection.detail,
-            reported.connection.attempt,
-        ) == (
-            Phase.BACKOFF,
-            Cause.REFUSED,
-            "no",
-            change.attempt,
-        )
-        assert (reported.connection.retry_at_ns, reported.connection.token_expires_at_ns) == (
-            change.retry_at_ns,
-            change.token_expires_at_ns,
-        )
-        assert (reported.connection.login_path, reported.connection.since_ns) == ("/login", since_ns)
+        assert reported.connection.phase == Phase.BACKOFF
+        assert reported.connection.cause == Cause.REFUSED
+        assert reported.connection.detail == "no"
+        assert reported.connection.attempt == change.attempt
+        assert reported.connection.retry_at_ns == change.retry_at_ns
+        assert reported.connection.token_expires_at_ns == change.token_expires_at_ns
+        assert reported.connection.login_path == "/login"
+        assert reported.connection.since_ns == since_ns
         driver.now_ns += NS
 
 
@@ -312,7 +314,9 @@ def test_two_missing_statuses_are_a_status_timeout() -> None:
     for node in ("node1", "node3"):
         driver.status(node, "Leader" if node == "node1" else "Follower")
     silent, _incident = driver.wait(1)
-    assert (silent.type, silent.node, silent.timestamp) == ("status_timeout", "node2", "")
+    assert silent.type == "status_timeout"
+    assert silent.node == "node2"
+    assert silent.timestamp == ""
     assert silent.body == NodeReach("node2", "no status for 12\xa0s", since_ns)
     assert [reported.kind for reported in silent.evidence] == [Kind.FRAME, Kind.TICK]
     assert driver.observer("node2").freshness.is_stale
@@ -320,7 +324,8 @@ def test_two_missing_statuses_are_a_status_timeout() -> None:
     assert not driver.node("node1").is_stale
     driver.wait(5)
     _status, received, *_others = driver.status("node2")
-    assert (received.type, received.after_ns) == ("status_resumed", since_ns)
+    assert received.type == "status_resumed"
+    assert received.after_ns == since_ns
     assert received.body == NodeReach("node2", "a status arrived", since_ns)
     assert not driver.node("node2").is_stale
 

@@ -46,7 +46,8 @@ def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
     assert types(driver.live("node1")) == ["connection", "connection"]
     assert driver.state.gaps == (Gap("node1", "disconnected", since_ns),)
     message, gap = send(driver, 6, 5)
-    assert (message.type, gap.type) == ("custom_metrics", "gap")
+    assert message.type == "custom_metrics"
+    assert gap.type == "gap"
     assert gap.body == Gap("node1", "disconnected", since_ns, driver.now_ns, lost=0)
     assert summary(gap) == "no connection for 4.0\xa0s, no messages missed"
     assert driver.state.gaps == (gap.body,)
@@ -109,7 +110,9 @@ def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 50, THREE))
-    assert (driver.state.health.leader, driver.state.term, driver.commit_index) == ("node1", 3, 50)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.term == 3
+    assert driver.commit_index == 50
 
 
 def test_view_after_catching_up_is_updated_with_the_pong() -> None:
@@ -122,7 +125,8 @@ def test_view_after_catching_up_is_updated_with_the_pong() -> None:
     assert driver.state.health.term != 4
     events = driver.frame("node1", "pong", None, boot="a", seq=7, prev=6)
     assert types(events) == ["pong", "leader_change"]
-    assert (driver.state.health.leader, driver.state.term) == ("node1", 4)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.term == 4
 
 
 def test_checkpoint_before_the_first_message_is_restored() -> None:
@@ -145,7 +149,9 @@ def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
     send(driver, 6, 5)
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
     topic = driver.observer("node1").traffic.topics[Topic.CUSTOM_METRICS]
-    assert (topic.requested, topic.is_confirmed, topic.count) == (False, False, 1)
+    assert topic.requested is False
+    assert topic.is_confirmed is False
+    assert topic.count == 1
     assert driver.state.off_spans == (Gap("", "topic_off", off_ns, topic=Topic.CUSTOM_METRICS),)
     assert driver.state.gaps[0].lost == 0
 
@@ -227,7 +233,8 @@ steps = st.lists(
 @given(steps)
 def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
     driver = FoldDriver("node1")
-    boot, seq = 0, 1
+    boot = 0
+    seq = 1
     expected: list[tuple[str, int | None]] = []
     send(driver, seq, 0, "0")
     for what, number in todo:
@@ -252,7 +259,8 @@ def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
                 prev = 0
                 expected.append(("disconnected", None))
             case "restarts":
-                boot, prev = boot + 1, seq
+                boot = boot + 1
+                prev = seq
                 expected.append(("disconnected", None))
         seq = max(seq, prev) + number + 1
         if what == "says so":

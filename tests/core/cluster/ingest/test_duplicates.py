@@ -33,7 +33,8 @@ def table(**metrics: dict[str, object]) -> dict[str, object]:
 def test_push_after_the_status_completes_the_inferred_change() -> None:
     driver = real()
     (_status, derived, *_rest) = driver.real_status("node2", "Candidate", 6)
-    assert (derived.type, derived.is_derived) == ("state_change", True)
+    assert derived.type == "state_change"
+    assert derived.is_derived is True
     driver.wait(1)
     (completed,) = driver.frame(
         "node2",
@@ -43,8 +44,11 @@ def test_push_after_the_status_completes_the_inferred_change() -> None:
     )
     assert completed.completes is derived
     assert completed.body == StateChange("Follower", "Candidate", 6)
-    assert (completed.is_derived, completed.is_pushed, completed.timestamp) == (False, True, "2026-11-23T08:00:00.5Z")
-    assert (completed.at_ns, completed.after_ns) == (derived.at_ns, derived.at_ns - 5 * NS)
+    assert completed.is_derived is False
+    assert completed.is_pushed is True
+    assert completed.timestamp == "2026-11-23T08:00:00.5Z"
+    assert completed.at_ns == derived.at_ns
+    assert completed.after_ns == derived.at_ns - 5 * NS
     assert len(completed.evidence) == 3
     assert of_type(driver, "state_change") == [completed]
     record = event_record(completed)
@@ -62,7 +66,8 @@ def test_status_after_a_push_fills_in_the_term() -> None:
     (reported,) = of_type(driver, "state_change")
     assert reported.completes is pushed
     assert reported.body == StateChange("Follower", "Leader", 6)
-    assert (reported.is_derived, reported.observation) == (False, pushed.observation)
+    assert reported.is_derived is False
+    assert reported.observation == pushed.observation
     assert reported.evidence == (driver.observations[-1],)
 
 
@@ -146,7 +151,8 @@ def test_push_of_one_member_is_completed_by_another(addresses: tuple[str, str]) 
         driver.frame(node, "peer_change", change, timestamp=f"2026-11-23T08:00:0{second}Z")
     (reported,) = of_type(driver, "peer_change")
     assert reported.body == PeerChange("node4", "added", "node4:1")
-    assert (reported.timestamp, reported.is_pushed) == ("2026-11-23T08:00:00Z", True)
+    assert reported.timestamp == "2026-11-23T08:00:00Z"
+    assert reported.is_pushed is True
 
 
 def test_missing_old_role_is_filled_in() -> None:
@@ -179,7 +185,8 @@ def test_inferred_peer_change_is_completed_by_the_push() -> None:
     (reported,) = of_type(driver, "peer_change")
     assert reported.completes is derived
     assert isinstance(reported.body, PeerChange)
-    assert (reported.is_derived, reported.body.peer_address) == (False, "node4:7000")
+    assert reported.is_derived is False
+    assert reported.body.peer_address == "node4:7000"
 
 
 def test_metric_changes_are_inferred_from_two_complete_sets() -> None:
@@ -221,7 +228,8 @@ def test_pushed_metrics_complete_the_inferred_event() -> None:
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
     driver.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
     (reported,) = of_type(driver, "custom_metrics")
-    assert (reported.is_derived, reported.is_pushed) == (False, True)
+    assert reported.is_derived is False
+    assert reported.is_pushed is True
 
 
 def test_other_pushed_metrics_are_another_event() -> None:
@@ -243,7 +251,9 @@ def test_snapshot_from_rest_is_inferred_once() -> None:
     driver.real_status("node1", "Leader", 5, snapshot=taken)
     (reported,) = of_type(driver, "snapshot")
     assert isinstance(reported.body, Snapshot)
-    assert (reported.body.index, reported.body.term, reported.is_derived) == (90, 5, True)
+    assert reported.body.index == 90
+    assert reported.body.term == 5
+    assert reported.is_derived is True
     assert reported.observation.source == "GET /admin/cluster/snapshot"
 
 
@@ -288,9 +298,12 @@ def test_completed_event_replaces_the_first_one_in_the_log() -> None:
     (_status, derived, *rest) = driver.real_status("node2", "Candidate", 6)
     log.extend((derived, *rest))
     completed = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
-    end, revision = log.end, log.revision
+    end = log.end
+    revision = log.revision
     log.extend(completed)
-    assert (log.end, log.revision, log[0]) == (end, revision + 1, completed[0])
+    assert log.end == end
+    assert log.revision == revision + 1
+    assert log[0] == completed[0]
     assert log.select(EventFilter(types=frozenset({"state_change"})), 0) == [0]
 
 

@@ -36,7 +36,8 @@ def test_change_shown_by_two_gateways_is_one_event() -> None:
     assert types(driver.real_status("gw2", "Candidate", 2, node="node1", **AFTER)) == []
     driver.wait(1)
     (_status, changed) = driver.real_status("gw1", "Follower", 2, node="node1", **AFTER)
-    assert (changed.type, changed.after_ns) == ("state_change", reported_ns)
+    assert changed.type == "state_change"
+    assert changed.after_ns == reported_ns
 
 
 @pytest.mark.parametrize("part", AFTER)

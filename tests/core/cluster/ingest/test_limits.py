@@ -73,7 +73,8 @@ def test_names_from_helios_cannot_forge_lines_and_keep_their_history() -> None:
     state, _events = fold(state, tick(5 * NS))
     assert_safe(state)
     report = state.observers["g"].report
-    assert (len(state.members), len(report.statuses)) == (3, 2)
+    assert len(state.members) == 3
+    assert len(report.statuses) == 2
     assert report.members is not None
     assert report.members.at_ns == 2 * NS
 
@@ -110,7 +111,8 @@ def test_report_of_any_source_is_limited() -> None:
 def test_status_with_too_many_alarms_is_malformed() -> None:
     cluster = PolledCluster(1)
     cluster.run(1, errors=["alarm:NOSPACE"] * (MAX_ALARMS + 1))
-    assert (cluster.report("a:1").status, cluster.state.observers["a:1"].traffic.malformed) == (None, 1)
+    assert cluster.report("a:1").status is None
+    assert cluster.state.observers["a:1"].traffic.malformed == 1
 
 
 def test_observers_of_removed_members_do_not_pile_up() -> None:

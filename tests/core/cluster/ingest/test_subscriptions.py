@@ -18,8 +18,11 @@ def test_switch_is_one_event_for_all_gateways_and_no_gap() -> None:
     driver = three_live()
     assert subscribe(driver, ALL_TOPICS - {Topic.LATENCY}) == ["Subscription turned off: Latency"]
     since_ns = driver.now_ns
-    assert (off_since_ns(driver.state, Topic.LATENCY), off_since_ns(driver.state, Topic.STATUS)) == (since_ns, None)
+    assert off_since_ns(driver.state, Topic.LATENCY) == since_ns
+    assert off_since_ns(driver.state, Topic.STATUS) is None
     driver.wait(3)
     assert subscribe(driver, ALL_TOPICS) == ["Subscription turned on: Latency"]
     (span,) = off_spans(driver.state, Topic.LATENCY)
-    assert (span.since_ns, span.until_ns, driver.state.gaps) == (since_ns, driver.now_ns, ())
+    assert span.since_ns == since_ns
+    assert span.until_ns == driver.now_ns
+    assert driver.state.gaps == ()

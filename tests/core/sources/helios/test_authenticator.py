@@ -88,7 +88,8 @@ def test_given_token_is_never_renewed_without_login() -> None:
 
 
 def test_refusal_says_what_is_wrong_with_the_token() -> None:
-    fetched, given = make_tokens(), make_tokens(make_jwt(NOW_NS // NS + 100))
+    fetched = make_tokens()
+    given = make_tokens(make_jwt(NOW_NS // NS + 100))
     fetched.apply_login(LoginAnswer("x", expires_in=100), NOW_NS)
     for tokens, age_s, diagnosis in (
         (make_tokens(has_login=False), 0, Diagnosis.LOGIN_REQUIRED),

@@ -48,7 +48,8 @@ async def test_each_error_has_its_cause_and_diagnosis(gateway: SmallGateway, cli
         (503, "Raft not enabled", Cause.RAFT_NOT_ENABLED, Diagnosis.NONE),
     ):
         gateway.rest[RestCall.STATUS] = gateway.socket_answers = deque([(status, text)])
-        detail, of_socket = f"{status} {text}", Diagnosis.UPGRADE_REFUSED if status == 426 else diagnosis
+        detail = f"{status} {text}"
+        of_socket = Diagnosis.UPGRADE_REFUSED if status == 426 else diagnosis
         assert (await client.read(RestCall.STATUS, "")).failure == Failure(cause, detail, diagnosis=diagnosis)
         assert await failure_of(client.open_socket("")) == Failure(cause, detail, diagnosis=of_socket)
 
@@ -63,7 +64,8 @@ async def test_password_is_held_back_while_everything_is_refused(gateway: SmallG
         gateway.calls.clear()
         gateway.login_answers = deque((status, "no") for status in statuses)
         failure = await failure_of(client.log_in(gateway.login_path))
-        assert ([call.split()[0] for call in gateway.calls], failure.cause) == (methods, cause)
+        assert [call.split()[0] for call in gateway.calls] == methods
+        assert failure.cause == cause
 
 
 async def test_tokens_are_checked_and_hidden_but_a_name_that_is_the_password_stays(
@@ -79,7 +81,8 @@ async def test_tokens_are_checked_and_hidden_but_a_name_that_is_the_password_sta
 
 
 async def test_download_replaces_its_file_and_signs_in_again_if_it_can(gateway: SmallGateway, tmp_path: Path) -> None:
-    path, content = tmp_path / "part", "0123456789" * 60_000
+    path = tmp_path / "part"
+    content = "0123456789" * 60_000
     path.write_bytes(b"older")
     gateway.rest[RECORDING_PATH] = deque([(401, "expired"), (200, content), (204, ""), (401, "expired")])
     async with served(gateway) as address:

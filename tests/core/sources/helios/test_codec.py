@@ -46,7 +46,9 @@ BODIES: dict[str, Body] = {
 @pytest.mark.parametrize("message_type", EXAMPLES)
 def test_documented_message_is_decoded_to_its_type(message_type: str) -> None:
     message = decode(message_text(message_type, EXAMPLES[message_type]))
-    assert (message.type, message.timestamp, message.body) == (message_type, TIMESTAMP, BODIES[message_type])
+    assert message.type == message_type
+    assert message.timestamp == TIMESTAMP
+    assert message.body == BODIES[message_type]
 
 
 @pytest.mark.parametrize("message_type", ["status", "state_change", "peer_change", "latency", "uptime", "snapshot"])
@@ -78,19 +80,25 @@ def test_pong_needs_no_data() -> None:
 
 def test_envelope_of_our_gateway_is_decoded() -> None:
     message = decode('{"type":"pong","timestamp":"","boot":"b1","seq":7,"prev":5}')
-    assert (message.boot, message.seq, message.prev) == ("b1", 7, 5)
+    assert message.boot == "b1"
+    assert message.seq == 7
+    assert message.prev == 5
 
 
 def test_unknown_type_keeps_type_timestamp_and_text() -> None:
     text = '{"type":"shard_moved","timestamp":"2024-01-15T10:30:00Z","data":[1]}'
     message = decode(text)
-    assert (message.type, message.timestamp, message.body) == ("shard_moved", "2024-01-15T10:30:00Z", Unknown(text))
+    assert message.type == "shard_moved"
+    assert message.timestamp == "2024-01-15T10:30:00Z"
+    assert message.body == Unknown(text)
 
 
 def test_message_in_another_form_keeps_its_sequence_number() -> None:
     message = decode('{"type":"error","timestamp":"t","data":{"message":"no"},"boot":"b","seq":7,"prev":5}')
     assert message.body == ServerError("no", message="no")
-    assert (message.boot, message.seq, message.prev) == ("b", 7, 5)
+    assert message.boot == "b"
+    assert message.seq == 7
+    assert message.prev == 5
 
 
 @pytest.mark.parametrize(
@@ -112,7 +120,8 @@ def test_message_in_another_form_keeps_its_sequence_number() -> None:
 )
 def test_invalid_json_is_malformed_and_keeps_its_text(text: str) -> None:
     message = decode(text)
-    assert (message.type, message.timestamp) == ("", "")
+    assert message.type == ""
+    assert message.timestamp == ""
     assert isinstance(message.body, Malformed)
     assert message.body.raw == text
     assert message.body.reason
@@ -135,7 +144,8 @@ def test_invalid_json_is_malformed_and_keeps_its_text(text: str) -> None:
 def test_malformed_body_keeps_type_timestamp_and_text(message_type: str, data: object) -> None:
     text = message_text(message_type, data)
     message = decode(text)
-    assert (message.type, message.timestamp) == (message_type, "2024-01-15T10:30:00Z")
+    assert message.type == message_type
+    assert message.timestamp == "2024-01-15T10:30:00Z"
     assert isinstance(message.body, Malformed)
     assert message.body.raw == text
     assert "`" in message.body.reason  # the reason names what is missing
@@ -166,12 +176,13 @@ def test_go_gateway_status_fills_the_documented_fields(captures: Path) -> None:
     body = decode(raw).body
     reported = json.loads(raw)["data"]
     assert isinstance(body, Status)
-    assert (body.node_id, body.state, body.term) == ("node-3", "Leader", 1)
-    assert (body.commit_index, body.last_applied) == (
-        reported["indices"]["commit_index"],
-        reported["indices"]["applied_index"],
-    )
-    assert (body.leader_id, body.peer_ids) == ("node-3", ("node-1", "node-2"))
+    assert body.node_id == "node-3"
+    assert body.state == "Leader"
+    assert body.term == 1
+    assert body.commit_index == reported["indices"]["commit_index"]
+    assert body.last_applied == reported["indices"]["applied_index"]
+    assert body.leader_id == "node-3"
+    assert body.peer_ids == ("node-1", "node-2")
     assert [peer.match_index for peer in body.peer_details] == [1, 1]
 
 

@@ -85,7 +85,8 @@ def test_any_bytes_are_a_value(data: st.DataObject) -> None:
 @given(st.sampled_from(SERVER_MESSAGE_TYPES) | st.text(max_size=10), st.sampled_from(BODIES), any_json)
 def test_any_valid_json_is_decoded_as_a_message(message_type: str, body_type: str, data: object) -> None:
     message = decode(json.dumps({"type": message_type, "timestamp": "t", "data": data}))
-    assert (message.type, message.timestamp) == (message_type, "t")
+    assert message.type == message_type
+    assert message.timestamp == "t"
     assert is_sound(message)
     assert is_sound(decode(json.dumps(data)))
     assert encode(decode_body(body_type, json.dumps(data)))
@@ -151,7 +152,9 @@ def test_mutated_messages_are_decoded_as_far_as_possible(raw: str, times: int, d
     before = decode(raw).body
     if isinstance(before, Status) and frame.get("type") == whole["type"] and core(frame) == core(whole):
         assert isinstance(body, Status)
-        assert (body.node_id, body.state, body.term) == (before.node_id, before.state, before.term)
+        assert body.node_id == before.node_id
+        assert body.state == before.state
+        assert body.term == before.term
 
 
 def test_strict_and_partial_decoding_agree() -> None:

@@ -55,7 +55,8 @@ def test_repr_of_effects_contains_no_secret() -> None:
 def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
     driver = connecting(token="given")
     driver.lose_for_good(cause)
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, cause)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == cause
 
 
 @pytest.mark.parametrize(
@@ -82,7 +83,9 @@ def test_unexpected_responses_are_retried_if_the_gateway_has_worked_before(cause
 def test_temporary_connection_errors_are_retried(cause: Cause) -> None:
     driver = connecting(token="given")
     driver.lose_for_good(cause)
-    assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, cause, 1)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == cause
+    assert driver.last.attempt == 1
     assert driver.last.retry_at_ns == driver.connection.deadline_ns
     assert driver.give(Wake(), after_s=0.5) == []
     assert driver.wake() == [OpenSocket(2, "given")]
@@ -91,7 +94,8 @@ def test_temporary_connection_errors_are_retried(cause: Cause) -> None:
 def test_password_is_not_sent_unencrypted_without_permission() -> None:
     driver = ConnectionDriver(may_send_secrets=False)
     assert driver.give(Connect()) == []
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.PLAIN_TEXT)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.PLAIN_TEXT
 
 
 def test_backoff_is_exponential_with_jitter_and_a_maximum() -> None:
@@ -131,17 +135,20 @@ def test_attempts_restart_after_disconnect_but_not_after_skipping_the_backoff() 
             driver.give(Disconnect())
         driver.give(Connect())
         driver.lose_for_good(Cause.REFUSED)
-        assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, attempt)
+        assert driver.last.phase == Phase.BACKOFF
+        assert driver.last.attempt == attempt
 
 
 def test_rejection_counts_as_a_failed_attempt() -> None:
     driver = connecting(token="given")
     for attempt in (1, 2):
         driver.lose_for_good(Cause.REFUSED)
-        assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, attempt)
+        assert driver.last.phase == Phase.BACKOFF
+        assert driver.last.attempt == attempt
         driver.wake()
     driver.lose_for_good(Cause.NOT_ADMIN)
-    assert (driver.last.phase, driver.last.attempt) == (Phase.REJECTED, 3)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.attempt == 3
 
 
 @pytest.mark.parametrize(("lived_s", "attempt"), [(STABLE_S - 1, 4), (STABLE_S, 1)])

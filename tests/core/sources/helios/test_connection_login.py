@@ -75,7 +75,8 @@ def test_gateway_without_login_path_is_tried_without_a_token(refusal: Cause) -> 
     driver.give(LoginFailed(1, Failure(Cause.NOT_FOUND)))
     assert driver.give(LoginFailed(2, Failure(Cause.NOT_FOUND))) == [OpenSocket(1, "")]
     assert driver.lose(refusal) == []
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.NOT_FOUND)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.NOT_FOUND
 
 
 def test_token_renewal_keeps_the_socket_and_announces_the_expiry() -> None:
@@ -87,7 +88,8 @@ def test_token_renewal_keeps_the_socket_and_announces_the_expiry() -> None:
     assert effects == [Send(1, PING_FRAME), Refresh(2, "refresh")]
     assert driver.now_ns == START_NS + 840 * NS
     assert driver.give(TokenReceived(2, LoginAnswer("t2", expires_in=900))) == []
-    assert (driver.last.phase, driver.last.token_expires_at_ns) == (Phase.LIVE, driver.now_ns + 900 * NS)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.token_expires_at_ns == driver.now_ns + 900 * NS
 
 
 def renewing() -> ConnectionDriver:
@@ -257,7 +259,9 @@ def test_token_renewal_without_response_is_a_failed_attempt() -> None:
     driver.lose()
     driver.wake()
     assert driver.give(LoginFailed(1, Failure(Cause.REFUSED))) == []
-    assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, Cause.REFUSED, 2)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == Cause.REFUSED
+    assert driver.last.attempt == 2
 
 
 def test_short_token_is_renewed_between_two_pings() -> None:
@@ -266,7 +270,8 @@ def test_short_token_is_renewed_between_two_pings() -> None:
     driver.open()
     assert driver.live_for(16)[-1] == LogIn(2, LOGIN_PATHS[0])
     driver.give(LoginFailed(2, Failure(Cause.TIMEOUT)))
-    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.cause == Cause.NONE
 
 
 def test_user_can_log_in_as_soon_as_the_wait_after_too_many_logins_is_over() -> None:
@@ -290,7 +295,9 @@ def test_login_path_that_vanishes_means_another_server(given: Diagnosis, shown: 
     driver.lose(Cause.LOGIN_EXPIRED)
     for number in (2, 3):
         driver.give(LoginFailed(number, Failure(Cause.NOT_FOUND, diagnosis=given)))
-    assert (driver.last.phase, driver.last.diagnosis, driver.last.token_expires_at_ns) == (Phase.REJECTED, shown, None)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.diagnosis == shown
+    assert driver.last.token_expires_at_ns is None
 
 
 def test_missing_socket_after_a_login_means_a_refused_upgrade() -> None:

@@ -167,7 +167,8 @@ def test_a_refused_rest_request_is_shown_with_the_missing_data_while_the_websock
     driver.give(Poll(frozenset({RestCall.LATENCY, RestCall.UPTIME_HISTORY})))
     driver.go_live()
     assert driver.give(ReadEnded(1, 401, REFUSED)) == []
-    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.REST_REFUSED)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.cause == Cause.REST_REFUSED
     assert driver.last.detail == "latency, uptime history"
     assert len(driver.changes) == 4  # connecting, syncing, live, rejected
 
@@ -180,7 +181,8 @@ def test_a_refused_rest_request_is_forgotten_when_the_next_one_succeeds() -> Non
     assert driver.last.detail == "latency"
     [again] = reads_of(driver.live_for(REFUSED_PAUSE_S))
     driver.give(ReadEnded(again.number, 200))
-    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.cause == Cause.NONE
 
 
 def test_a_refused_renewal_is_shown_while_the_websocket_is_live() -> None:
@@ -190,11 +192,13 @@ def test_a_refused_renewal_is_shown_while_the_websocket_is_live() -> None:
     [login] = driver.give(ReadEnded(1, 401, REFUSED))
     assert isinstance(login, LogIn)
     driver.give(LoginFailed(login.number, Failure(Cause.BAD_CREDENTIALS, "401 Invalid credentials")))
-    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
     assert driver.last.detail == "401 Invalid credentials; missing data: latency"
     assert driver.give(Connect()) == [LogIn(2, LOGIN_PATHS[0])]
     driver.give(TokenReceived(2, LoginAnswer("fresh")))
-    assert (driver.changes[-1].cause, driver.give(Connect())) == (Cause.NONE, [])
+    assert driver.changes[-1].cause == Cause.NONE
+    assert driver.give(Connect()) == []
 
 
 def test_a_new_token_ends_a_rest_refusal() -> None:
@@ -205,7 +209,8 @@ def test_a_new_token_ends_a_rest_refusal() -> None:
     assert driver.last.cause is Cause.REST_REFUSED
     assert isinstance(renewal, Refresh)
     driver.give(TokenReceived(renewal.number, LoginAnswer("fresh")))
-    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.cause == Cause.NONE
 
 
 def test_retry_after_is_respected_by_the_next_rest_request() -> None:
@@ -292,7 +297,9 @@ def test_websocket_failure_is_reported_if_rest_fails_too(answer: Failure | None,
     driver.lose(cause, "404 Node not found: node9")
     status = None if answer is None else int(answer.detail[:3])
     driver.give(ReadEnded(1, status, answer or Failure(Cause.REFUSED)))
-    assert (driver.last.phase, driver.last.cause, driver.last.detail) == (phase, cause, "404 Node not found: node9")
+    assert driver.last.phase == phase
+    assert driver.last.cause == cause
+    assert driver.last.detail == "404 Node not found: node9"
 
 
 def test_gateway_without_raft_is_reported_and_retried() -> None:
@@ -309,7 +316,8 @@ def test_rate_limited_diagnosis_is_retried_after_the_pause() -> None:
     driver.lose(Cause.NOT_HELIOS)
     driver.give(ReadEnded(1, 429, LIMITED))
     limited_ns = driver.now_ns
-    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SERVER_ERROR)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == Cause.SERVER_ERROR
     driver.wake()
     if (early := driver.lose(Cause.NOT_HELIOS)) == []:
         early = driver.wake()
@@ -325,7 +333,8 @@ def test_unauthorized_diagnosis_is_followed_by_one_login() -> None:
     driver.lose(Cause.NOT_HELIOS)
     driver.wake()
     driver.give(ReadEnded(2, 401, REFUSED))
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
 def test_disconnect_cancels_the_diagnosis() -> None:
@@ -391,7 +400,9 @@ def test_three_failed_polls_in_a_row_lose_the_connection(status: int | None, fai
         assert driver.connection.phase is Phase.POLLING
     assert MAX_FAILED_POLLS == 3
     driver.poll_status(status, failure)
-    assert (driver.last.phase, driver.last.cause, driver.last.detail) == (Phase.BACKOFF, failure.cause, failure.detail)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == failure.cause
+    assert driver.last.detail == failure.detail
 
 
 def test_failed_polls_are_reset_when_polling_starts_again() -> None:
@@ -416,7 +427,8 @@ def test_attempts_restart_after_stable_polling() -> None:
         driver.poll_status(200)
     for _ in range(MAX_FAILED_POLLS):
         driver.poll_status(500, BROKEN)
-    assert (driver.last.phase, driver.last.attempt) == (Phase.BACKOFF, 1)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.attempt == 1
 
 
 def test_rate_limit_is_not_a_failed_poll() -> None:
@@ -451,26 +463,30 @@ def test_unauthorized_poll_after_a_new_login_needs_the_user() -> None:
     driver.lose(Cause.NOT_HELIOS)
     driver.wake()
     driver.give(ReadEnded(3, 401, REFUSED))
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
 def test_rejected_login_after_an_unauthorized_poll_needs_the_user() -> None:
     driver = polling(has_login=True)
     driver.poll_status(401, REFUSED)
     driver.give(LoginFailed(1, REFUSED))
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
 def test_unauthorized_poll_without_login_needs_the_user() -> None:
     driver = polling()
     driver.poll_status(401, REFUSED)
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
 def test_user_who_loses_the_admin_role_is_rejected() -> None:
     driver = polling()
     driver.poll_status(403, FORBIDDEN)
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.NOT_ADMIN)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.NOT_ADMIN
 
 
 def test_websocket_attempt_is_not_cancelled_when_polling_ends() -> None:
@@ -532,4 +548,5 @@ def test_response_that_is_too_large_is_named_until_one_fits() -> None:
 def test_websocket_is_retried_although_a_poll_hangs() -> None:
     driver = polling()
     driver.until_read()
-    assert (driver.wake(), driver.now_ns) == ([OpenSocket(2, "given")], START_NS + SOCKET_RETRY_S * NS)
+    assert driver.wake() == [OpenSocket(2, "given")]
+    assert driver.now_ns == START_NS + SOCKET_RETRY_S * NS

@@ -158,7 +158,10 @@ class _Simulation:
                 assert since == self.cursor, "it does not resume at the last message"
                 self.resumed += since is not None
                 assert epoch == self.connection.epoch
-                self.socket, self.opened_ns, self.has_message, self.is_closing = epoch, None, False, False
+                self.socket = epoch
+                self.opened_ns = None
+                self.has_message = False
+                self.is_closing = False
                 self.count_request()
             case CloseSocket(epoch):
                 assert epoch == self.socket
@@ -213,7 +216,8 @@ class _Simulation:
     def user_subscribes(self) -> None:
         topics = self.rng.choice([self.topics, frozenset(topic for topic in Topic if self.rng.random() < 0.5)])
         if topics != self.topics:
-            self.topics, self.cursor = topics, None
+            self.topics = topics
+            self.cursor = None
         self.step(SetSubscription(self.topics))
 
     def time_passes(self) -> None:
@@ -250,7 +254,8 @@ class _Simulation:
         assert self.socket is not None
         self.opened_ns = self.now_ns
         if self.rng.random() < 0.3:
-            self.boot, self.seq = self.boot + 1, 0
+            self.boot = self.boot + 1
+            self.seq = 0
         self.step(SocketOpened(self.socket))
 
     def first_frame_comes(self) -> None:
@@ -277,7 +282,8 @@ class _Simulation:
     def socket_ends(self) -> None:
         assert self.socket is not None
         was_wanted = self.connection.is_current(self.socket)
-        was_open, was_live = self.opened_ns is not None, self.connection.phase is Phase.LIVE
+        was_open = self.opened_ns is not None
+        was_live = self.connection.phase is Phase.LIVE
         cause = self.rng.choice(CLOSED if was_open else CAUSES)
         last = self.last_of_the_socket()
         if self.has_accepted:
@@ -285,7 +291,9 @@ class _Simulation:
         elif cause is Cause.NOT_HELIOS:
             self.cursor = None
         epoch, self.socket = self.socket, None
-        self.opened_ns, self.has_message, self.has_accepted = None, False, False
+        self.opened_ns = None
+        self.has_message = False
+        self.has_accepted = False
         is_stable = was_live and self.now_ns - self.live_ns >= STABLE_S * NS
         is_first = is_stable or not self.has_renewed_expired_login
         self.step(SocketClosed(epoch, Failure(cause), last))

@@ -41,13 +41,15 @@ class Network:
     """Answers the requests of a connection that has worked: first as planned, and then as a working gateway."""
 
     def __init__(self, answers: list[Failure | None], token: str) -> None:
-        self.driver, self.answers = live(token=token), deque(answers)
+        self.driver = live(token=token)
+        self.answers = deque(answers)
         self.refused_passwords = 0
         self._retries = Retries(has_user=True)
 
     def pass_second(self) -> None:
         """Break an open socket if a failure is next, and let the timers run."""
-        driver, connection = self.driver, self.driver.connection
+        driver = self.driver
+        connection = self.driver.connection
         driver.now_ns += NS
         if connection.accept_frame(connection.epoch, driver.now_ns) and (failure := self._next()):
             self._give(SocketClosed(connection.epoch, failure))
@@ -85,7 +87,8 @@ class Network:
 
 @given(st.lists(st.none() | FAILURES, max_size=12), st.sampled_from(["", "given"]))
 def test_gateway_that_is_back_is_watched_again(answers: list[Failure | None], token: str) -> None:
-    network, failures = Network(answers, token), list(filter(None, answers))
+    network = Network(answers, token)
+    failures = list(filter(None, answers))
     pause_s = max(SOCKET_RETRY_S, MAX_BACKOFF_S + MAX_RETRY_AFTER_S)
     if LOGIN_PAGE in failures or any(failure.cause is Cause.TOO_MANY_LOGINS for failure in failures):
         pause_s += MAX_LOGIN_RETRY_S

@@ -123,7 +123,8 @@ def test_changed_subscription_drops_the_resume_cursor() -> None:
 def test_expired_session_is_renewed_by_login_and_resumed() -> None:
     driver = live()
     wanted = end(driver, Cause.LOGIN_EXPIRED, PLACE)
-    assert (driver.last.phase, driver.last.detail) == (Phase.AUTHENTICATING, "said so")
+    assert driver.last.phase == Phase.AUTHENTICATING
+    assert driver.last.detail == "said so"
     assert log_in(driver, wanted) == [OpenSocket(2, "another", PLACE)]
     assert driver.last.phase is Phase.CONNECTING
     driver.open()
@@ -162,7 +163,8 @@ def test_rejected_new_token_after_an_expired_session_needs_the_user() -> None:
     driver = live()
     log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
     end(driver, Cause.BAD_CREDENTIALS)
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
 def test_rejected_password_after_an_expired_session_needs_the_user() -> None:
@@ -170,20 +172,23 @@ def test_rejected_password_after_an_expired_session_needs_the_user() -> None:
     [call] = end(driver, Cause.LOGIN_EXPIRED)
     assert isinstance(call, LogIn)
     driver.give(LoginFailed(call.number, Failure(Cause.BAD_CREDENTIALS)))
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
 def test_expired_given_token_needs_the_user() -> None:
     driver = live(token="given")
     assert end(driver, Cause.LOGIN_EXPIRED) == []
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.LOGIN_EXPIRED)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.LOGIN_EXPIRED
     assert driver.connection.deadline_ns is None
 
 
 def test_revoked_session_needs_the_user_and_a_new_login() -> None:
     driver = live()
     assert end(driver, Cause.REVOKED, PLACE) == []
-    assert (driver.last.phase, driver.last.cause) == (Phase.REJECTED, Cause.REVOKED)
+    assert driver.last.phase == Phase.REJECTED
+    assert driver.last.cause == Cause.REVOKED
     assert driver.connection.deadline_ns is None
     assert log_in(driver, driver.give(Connect())) == [OpenSocket(2, "another", PLACE)]
 
@@ -198,7 +203,9 @@ def test_session_revoked_during_a_suspension_needs_the_user() -> None:
 def test_connection_closed_for_slowness_is_retried() -> None:
     driver = live(token="given")
     assert end(driver, Cause.TOO_SLOW, PLACE) == []
-    assert (driver.last.phase, driver.last.cause, driver.last.attempt) == (Phase.BACKOFF, Cause.TOO_SLOW, 1)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == Cause.TOO_SLOW
+    assert driver.last.attempt == 1
     assert driver.last.retry_at_ns is not None
     assert driver.last.retry_at_ns - driver.now_ns <= 2 * NS
     assert driver.wake() == [OpenSocket(2, "given", PLACE)]

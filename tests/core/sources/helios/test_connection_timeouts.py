@@ -29,7 +29,8 @@ def test_receive_timeout_closes_the_socket_after_unanswered_pings() -> None:
     assert effects == [CloseSocket(1)]
     assert pings == 2
     assert driver.now_ns - last_report_ns == RECEIVE_TIMEOUT_S * NS
-    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SILENT)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == Cause.SILENT
 
 
 def test_any_frame_restarts_the_receive_timeout() -> None:
@@ -51,7 +52,8 @@ def test_large_message_on_a_slow_link_keeps_the_connection_and_is_announced() ->
     assert causes == [(7, Cause.SLOW_LINK)]  # when the status is overdue
     driver.connection.accept_frame(1, driver.now_ns)
     driver.give(Wake())
-    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
+    assert driver.last.phase == Phase.LIVE
+    assert driver.last.cause == Cause.NONE
 
 
 def test_pings_of_the_protocol_do_not_keep_a_silent_connection() -> None:
@@ -77,14 +79,16 @@ def test_timeout_after_the_first_frame_is_not_a_stopped_hub() -> None:
     first_ns = driver.now_ns
     while driver.connection.phase is Phase.LIVE:
         driver.wake()
-    assert (driver.last.cause, driver.now_ns - first_ns) == (Cause.SILENT, RECEIVE_TIMEOUT_S * NS)
+    assert driver.last.cause == Cause.SILENT
+    assert driver.now_ns - first_ns == RECEIVE_TIMEOUT_S * NS
 
 
 def test_timeout_after_a_suspension_has_its_own_cause() -> None:
     driver = live(token="given")
     driver.live_for(7)
     assert driver.give(Wake(), after_s=SUSPENDED_S) == [CloseSocket(1)]
-    assert (driver.last.phase, driver.last.cause) == (Phase.BACKOFF, Cause.SLEPT)
+    assert driver.last.phase == Phase.BACKOFF
+    assert driver.last.cause == Cause.SLEPT
 
 
 def test_timeout_after_a_suspension_is_not_a_stopped_hub() -> None:
@@ -145,7 +149,8 @@ def test_socket_closed_during_a_suspension_has_that_cause(cause: Cause) -> None:
     driver = live(token="given")
     driver.now_ns += 3600 * NS
     driver.lose(cause, "closed without a word")
-    assert (driver.last.cause, driver.last.detail) == (Cause.SLEPT, "closed without a word")
+    assert driver.last.cause == Cause.SLEPT
+    assert driver.last.detail == "closed without a word"
 
 
 def test_slow_websocket_handshake_is_not_a_suspension() -> None:

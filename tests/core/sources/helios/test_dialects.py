@@ -77,7 +77,9 @@ def test_status_with_an_invalid_part_keeps_all_others(leader: dict[str, Any], pa
     whole = status_of(leader)
     rest = {name: value for name, value in leader.items() if name != part}
     body = status_of(rest if wrong == "missing" else rest | {part: wrong})
-    assert (body.node_id, body.state, body.term) == ("node-3", "Leader", 1)
+    assert body.node_id == "node-3"
+    assert body.state == "Leader"
+    assert body.term == 1
     others = dict.fromkeys(PARTS[part])
     assert replace(body, **others) == replace(whole, **others)
 
@@ -96,13 +98,17 @@ def test_invalid_peer_makes_the_whole_list_unknown(
 ) -> None:
     del leader["peers"][1]["id"]
     body = status_of(leader)
-    assert (body.node_id, body.peers, body.commit_index) == ("node-3", None, leader["indices"]["commit_index"])
+    assert body.node_id == "node-3"
+    assert body.peers is None
+    assert body.commit_index == leader["indices"]["commit_index"]
 
 
 def test_empty_part_is_unknown(leader: dict[str, Any]) -> None:
     body = status_of({**leader, **{part: {} for part in PARTS}})
     assert (body.custom_metrics, body.uptime_stats, body.snapshot, body.peers, body.uptime) == 5 * (None,)
-    assert (body.leader_id, body.commit_index, body.snapshot_last) == (None, None, None)
+    assert body.leader_id is None
+    assert body.commit_index is None
+    assert body.snapshot_last is None
     assert body.cluster_health is not None
     assert body.cluster_health.healthy_peers is None
 
@@ -113,7 +119,9 @@ def test_parts_of_a_status_are_completed_like_messages(leader: dict[str, Any]) -
     )
     assert body.uptime_stats is not None
     assert body.snapshot is not None
-    assert (body.uptime_stats.current_uptime_ms, body.snapshot.has_snapshot, body.snapshot_last) == (80_000, True, 41)
+    assert body.uptime_stats.current_uptime_ms == 80_000
+    assert body.snapshot.has_snapshot is True
+    assert body.snapshot_last == 41
 
 
 def test_number_that_exceeds_a_float_is_unknown() -> None:
@@ -123,7 +131,9 @@ def test_number_that_exceeds_a_float_is_unknown() -> None:
     assert isinstance(body, Status)
     (peer,) = body.peer_details
     assert peer.latency is not None
-    assert (peer.latency.avg_latency_ms, peer.latency.p50_latency_ms, peer.latency.sample_count) == (None, 0.5, 3)
+    assert peer.latency.avg_latency_ms is None
+    assert peer.latency.p50_latency_ms == 0.5
+    assert peer.latency.sample_count == 3
 
 
 def test_number_of_recorded_undecodable_parts_is_limited() -> None:
@@ -147,7 +157,8 @@ def test_parts_with_a_wrong_type_are_recorded_and_null_is_not(leader: dict[str, 
         "data.peers[0].latency.sample_count",
     }
     assert isinstance(message.body, Status)
-    assert (message.body.term, message.body.commit_index) == (None, None)
+    assert message.body.term is None
+    assert message.body.commit_index is None
 
 
 def test_captures_have_no_undecoded_parts(captures: Path) -> None:
@@ -214,7 +225,9 @@ def test_term_must_be_an_integer(number: str, term: int | None) -> None:
     ):
         body = decode(f'{{"type":"status","data":{data}}}').body
         assert isinstance(body, Status)
-        assert (body.node_id, body.state, body.term) == ("n", "Leader", term)
+        assert body.node_id == "n"
+        assert body.state == "Leader"
+        assert body.term == term
 
 
 @pytest.mark.parametrize(("number", "value"), [("5", 5.0), ("5.0", 5.0), ("1e3", 1000.0), ("0.25", 0.25)])
@@ -299,7 +312,10 @@ def test_unknown_keys_are_ignored(leader: dict[str, Any]) -> None:
 def test_invalid_envelope_does_not_affect_the_body() -> None:
     text = json.dumps({"type": "status", "timestamp": 5, "boot": 1, "seq": "x", "prev": None, "data": {"node_id": "n"}})
     message = decode(text + "\n")
-    assert (message.timestamp, message.boot, message.seq, message.prev) == ("", None, None, None)
+    assert message.timestamp == ""
+    assert message.boot is None
+    assert message.seq is None
+    assert message.prev is None
     assert message.body == Status("n")
     assert message.unread == ("message.timestamp", "message.boot", "message.seq")
 
@@ -338,7 +354,9 @@ def test_state_change_without_the_new_state_is_malformed(data: object) -> None:
 def test_peer_change_fields_can_have_other_names(data: dict[str, Any], event_type: str, address: str | None) -> None:
     body = read("peer_change", {"peer_id": "p"} | data).body
     assert isinstance(body, PeerChange)
-    assert (body.peer_id, body.event_type, body.peer_address) == ("p", event_type, address)
+    assert body.peer_id == "p"
+    assert body.event_type == event_type
+    assert body.peer_address == address
 
 
 @pytest.mark.parametrize("data", [{"peer_id": "p"}, {"event": "added"}, {"peer_id": [], "event": "added"}], ids=str)
@@ -483,7 +501,8 @@ def test_metrics_in_a_status_can_be_flat() -> None:
 def test_uptime_prefers_milliseconds(data: object, current_ns: int, sessions: int | None) -> None:
     body = read("uptime", data).body
     assert isinstance(body, Uptime)
-    assert (body.current_ns, body.total_sessions) == (current_ns, sessions)
+    assert body.current_ns == current_ns
+    assert body.total_sessions == sessions
 
 
 def test_uptime_and_snapshot_are_filled_from_statistics() -> None:
@@ -520,7 +539,8 @@ def test_snapshot_is_documented_or_the_latest_of_the_statistics(
 ) -> None:
     body = read("snapshot", data).body
     assert isinstance(body, Snapshot)
-    assert (body.index, body.size_bytes) == (index, size_bytes)
+    assert body.index == index
+    assert body.size_bytes == size_bytes
 
 
 @pytest.mark.parametrize("data", [{"latest_snapshot_index": True}, {"index": True}, {"index": None}, {}, []], ids=str)
@@ -567,10 +587,13 @@ def test_captured_uptime_history_is_decoded_completely(captures: Path) -> None:
     ]
     assert [event.at_ns for event in history.events] == [1_795_421_859 * 10**9, 1_795_421_861 * 10**9]
     assert history.stats is not None
-    assert (history.stats.current_uptime_ms, history.stats.total_elections) == (173_343, 1)
+    assert history.stats.current_uptime_ms == 173_343
+    assert history.stats.total_elections == 1
     (session,) = history.recent_sessions
     assert session.duration_ms == 173_343
-    assert (session.leader_time_ms, session.follower_time_ms, session.candidate_time_ms) == (172_113, 1_229, 0)
+    assert session.leader_time_ms == 172_113
+    assert session.follower_time_ms == 1_229
+    assert session.candidate_time_ms == 0
 
 
 def test_uptime_history_can_be_partial_and_have_null_lists() -> None:
@@ -599,13 +622,16 @@ def test_uptime_history_is_not_a_message_type() -> None:
 def test_parts_over_their_limit_are_left_out_and_recorded() -> None:
     names = [f"n{number}" for number in range(MAX_MEMBERS + 1)]
     message = read("status", {"node_id": "n", "state": "x" * (MAX_TEXT + 1), "peers": names})
-    assert (message.body, message.unread) == (Status("n"), ("data.state", "data.peers"))
+    assert message.body == Status("n")
+    assert message.unread == ("data.state", "data.peers")
     message = read("latency", {"aggregated": dict.fromkeys(names, S)})
-    assert (message.body, message.unread) == (Latency(dict.fromkeys(names[:-1], STATS)), ("data.aggregated",))
+    assert message.body == Latency(dict.fromkeys(names[:-1], STATS))
+    assert message.unread == ("data.aggregated",)
 
 
 def test_flat_metrics_are_named_with_their_labels_and_distributions_are_counted() -> None:
-    labelled, longest = COUNTER | {"labels": {"a": "b"}}, "x" * (MAX_TEXT - len('{a="b"}'))
+    labelled = COUNTER | {"labels": {"a": "b"}}
+    longest = "x" * (MAX_TEXT - len('{a="b"}'))
     data = {
         longest: labelled,
         f"{longest}x": labelled,

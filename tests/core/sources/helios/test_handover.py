@@ -9,7 +9,9 @@ from tests.core.sources.helios.messages import message, uptime
 
 @pytest.mark.parametrize("second", [5, None])
 def test_state_that_waited_while_the_old_socket_went_on_is_dropped_but_an_event_is_not(second: int | None) -> None:
-    handover, event, latest = Handover(), message("snapshot", second, index=1), uptime(second, 5.3)
+    handover = Handover()
+    event = message("snapshot", second, index=1)
+    latest = uptime(second, 5.3)
     for text in (message("pong", second), uptime(second, 5.1), event):
         handover.add_new(text, 0)
     assert not handover.add_old(uptime(second, 5.2), 0)
@@ -26,7 +28,8 @@ def test_what_follows_the_last_message_of_the_old_socket_is_news_also_within_its
 
 
 def test_old_socket_that_lags_is_read_until_it_has_caught_up() -> None:
-    handover, ahead = Handover(), uptime(7, 7)
+    handover = Handover()
+    ahead = uptime(7, 7)
     handover.add_new(uptime(5, 5), 0)
     handover.add_new(ahead, 0)
     assert not handover.add_old(message("pong", 3), 0)  # that of an earlier ping
@@ -63,7 +66,9 @@ def test_old_socket_is_left_after_its_pong_or_a_long_wait(old: str, now_s: int, 
 
 
 def test_event_between_two_equal_messages_of_the_old_socket_is_outdated() -> None:
-    handover, first, last = Handover(), message("error", 1, error="full"), message("error", 5, error="full")
+    handover = Handover()
+    first = message("error", 1, error="full")
+    last = message("error", 5, error="full")
     for text in (first, message("snapshot", 3, index=1), last):
         handover.add_new(text, 0)
     for text in (first, last):

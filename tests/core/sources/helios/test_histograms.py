@@ -31,14 +31,16 @@ def test_four_histograms_take_turns_although_they_are_not_found() -> None:
         due = scheduler.next_call(frozenset())
         assert due is not None
         read = scheduler.start(due.call, "token", due.at_ns)
-        assert (read.histogram, due.at_ns) == (name, turn * 6 * NS)
+        assert read.histogram == name
+        assert due.at_ns == turn * 6 * NS
         scheduler.end(read.number, 404 if name else 200, due.at_ns)
 
 
 def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
     cluster = RealCluster()
     cluster.open()
-    fake, metric = cluster.fake, {"name": "put_s", "type": "histogram", "value": 2}
+    fake = cluster.fake
+    metric = {"name": "put_s", "type": "histogram", "value": 2}
     name = next(iter(fake.monitor.state.observers))
     cluster.run(30)
     fake.frame(name, "custom_metrics", {"put_s": metric})
@@ -54,7 +56,8 @@ def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
         assert fake.monitor.state.observers[name].report.metrics is observer.report.metrics
     series = fake.monitor.series.get(SeriesKey("mean", "put_s", "value", name))
     assert series is not None
-    assert (series.values.tolist(), series.breaks_s.tolist()) == ([0.875, 2], [])
+    assert series.values.tolist() == [0.875, 2]
+    assert series.breaks_s.tolist() == []
 
 
 def test_message_calls_the_value_of_a_histogram_a_count() -> None:

@@ -30,7 +30,9 @@ def test_stale_status_is_an_event_but_not_applied() -> None:
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10), uptime="1m10s")
     events = driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5), uptime="1m5s")
     assert [event.type for event in events] == ["status_update"]
-    assert (driver.state.health.leader, driver.state.term, driver.commit_index) == ("node1", 6, 100)
+    assert driver.state.health.leader == "node1"
+    assert driver.state.term == 6
+    assert driver.commit_index == 100
     assert ledger(driver).out_of_order == 1
 
 
@@ -39,7 +41,8 @@ def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
     driver.wait(5)
     driver.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
-    assert (driver.observer("node1").report.present_term, ledger(driver).out_of_order) == (7, 0)
+    assert driver.observer("node1").report.present_term == 7
+    assert ledger(driver).out_of_order == 0
 
 
 def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None:
@@ -47,11 +50,13 @@ def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None
     reported = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
     driver.frame("node1", "status", reported, timestamp=stamp(50))
     driver.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
-    assert (driver.commit_index, ledger(driver).out_of_order) == (100, 1)
+    assert driver.commit_index == 100
+    assert ledger(driver).out_of_order == 1
     for beat in range(3):
         driver.wait(5)
         driver.frame("node1", "status", reported | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
-    assert (driver.commit_index, driver.observer("node1").freshness.is_stale) == (112, False)
+    assert driver.commit_index == 112
+    assert driver.observer("node1").freshness.is_stale is False
 
 
 def test_server_clock_can_differ_after_a_reconnect() -> None:
@@ -59,7 +64,8 @@ def test_server_clock_can_differ_after_a_reconnect() -> None:
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
     driver.live("node1")
     driver.real_status("node1", "Leader", 6, 110, timestamp=stamp(5))
-    assert (driver.commit_index, ledger(driver).out_of_order) == (110, 0)
+    assert driver.commit_index == 110
+    assert ledger(driver).out_of_order == 0
 
 
 def test_sequence_numbers_have_priority_over_timestamps() -> None:
@@ -67,7 +73,8 @@ def test_sequence_numbers_have_priority_over_timestamps() -> None:
     reported = {"node_id": "node1", "state": "Leader", "term": 6}
     driver.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
     driver.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
-    assert (driver.observer("node1").report.present_term, ledger(driver).out_of_order) == (7, 0)
+    assert driver.observer("node1").report.present_term == 7
+    assert ledger(driver).out_of_order == 0
 
 
 def test_stale_role_change_is_an_event_but_not_applied() -> None:
@@ -78,7 +85,8 @@ def test_stale_role_change_is_an_event_but_not_applied() -> None:
     assert types(events) == ["state_change"]
     role = driver.observer("node1").report.role
     assert role is not None
-    assert (role.value, driver.state.health.leader) == (Role.LEADER, "node1")
+    assert role.value == Role.LEADER
+    assert driver.state.health.leader == "node1"
 
 
 @pytest.mark.parametrize(
@@ -92,7 +100,8 @@ def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: 
     driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=first, uptime="1m10s")
     driver.real_status("node1", "Leader", 6, 90, timestamp=second, uptime="1m10s")
-    assert (driver.commit_index, ledger(driver).out_of_order) == (100, 1)
+    assert driver.commit_index == 100
+    assert ledger(driver).out_of_order == 1
 
 
 @pytest.mark.parametrize("timestamp", [stamp(11), ""])
@@ -101,7 +110,8 @@ def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
     driver.frame("node1", "state_change", change, timestamp=timestamp)
-    assert (driver.state.health.leader, ledger(driver).out_of_order) == (None, 0)
+    assert driver.state.health.leader is None
+    assert ledger(driver).out_of_order == 0
 
 
 @pytest.mark.parametrize(("seconds", "late"), [(2, 1), (3, 0)])
@@ -118,7 +128,8 @@ def test_role_change_is_applied_after_the_server_clock_was_set_back() -> None:
     driver.real_status("node1", "Leader", 6, timestamp=stamp(59))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
     driver.frame("node1", "state_change", change, timestamp=stamp(0))
-    assert (driver.state.health.leader, ledger(driver).out_of_order) == (None, 0)
+    assert driver.state.health.leader is None
+    assert ledger(driver).out_of_order == 0
 
 
 def test_same_change_can_repeat_if_timestamps_have_only_seconds() -> None:
@@ -198,9 +209,15 @@ def test_message_counters_count_types_responses_and_inferred_events() -> None:
         "latency": 1,
         "malformed": 1,
     }
-    assert (book.unknown, book.partly_parsed, book.pushed, book.inferred, book.confirmed) == (1, 2, 1, 1, 1)
+    assert book.unknown == 1
+    assert book.partly_parsed == 2
+    assert book.pushed == 1
+    assert book.inferred == 1
+    assert book.confirmed == 1
     assert book.missed_statuses == 0
-    assert (book.rest_responses, book.rest_failures, book.out_of_order) == (2, 1, 0)
+    assert book.rest_responses == 2
+    assert book.rest_failures == 1
+    assert book.out_of_order == 0
 
 
 def test_only_pushable_events_count_as_inferred() -> None:
@@ -227,7 +244,8 @@ def test_missing_ticks_mean_a_suspended_monitor() -> None:
     driver.now_ns += 3_600 * NS
     # No status timeouts: it was this machine that was asleep.
     (slept,) = driver.wait(1)
-    assert (slept.type, slept.node) == ("monitor_suspended", "")
+    assert slept.type == "monitor_suspended"
+    assert slept.node == ""
     assert slept.body == MonitorSuspended(driver.now_ns - 3_601 * NS, driver.now_ns)
     assert slept.after_ns == driver.now_ns - 3_601 * NS
     assert all(node.is_stale for node in driver.state.nodes.values())
@@ -239,7 +257,9 @@ def test_stale_rest_status_is_counted_but_not_applied() -> None:
     driver.wait(1)
     late = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
     assert driver.rest("node1", RestCall.STATUS, late) == ()
-    assert (driver.state.health.leader, driver.commit_index, ledger(driver).out_of_order) == ("node1", 120, 1)
+    assert driver.state.health.leader == "node1"
+    assert driver.commit_index == 120
+    assert ledger(driver).out_of_order == 1
     driver.wait(5)
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 130, THREE) | {"uptime": "1m48s"})
     assert driver.commit_index == 130
@@ -250,14 +270,16 @@ def test_rest_response_does_not_hide_a_stale_status() -> None:
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
     driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
-    assert (driver.state.health.leader, ledger(driver).out_of_order) == ("node1", 1)
+    assert driver.state.health.leader == "node1"
+    assert ledger(driver).out_of_order == 1
 
 
 def test_rest_status_of_the_same_second_is_applied() -> None:
     driver = FoldDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
-    assert (driver.commit_index, ledger(driver).out_of_order) == (125, 0)
+    assert driver.commit_index == 125
+    assert ledger(driver).out_of_order == 0
 
 
 def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
@@ -265,7 +287,8 @@ def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
     driver.real_status("node1", "Leader", 6, uptime="1m50s")
     driver.live("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
-    assert (driver.observer("node1").report.present_term, ledger(driver).out_of_order) == (7, 0)
+    assert driver.observer("node1").report.present_term == 7
+    assert ledger(driver).out_of_order == 0
 
 
 def test_lower_uptime_while_polling_is_one_restart() -> None:
@@ -325,7 +348,8 @@ def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age
     ping(driver, 60 * NS, 2 * NS)
     driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + (60 - delay_s) * NS))
     after_ns = driver.now_ns - age_s * NS
-    assert (last_status(driver).after_ns, last_status(driver).at_ns) == (after_ns, driver.now_ns)
+    assert last_status(driver).after_ns == after_ns
+    assert last_status(driver).at_ns == driver.now_ns
     driver.wait(5)
     changes = [event for event in driver.real_status("node1", "Candidate", 2) if event.type == "state_change"]
     assert [event.after_ns for event in changes] == [after_ns]
@@ -353,7 +377,8 @@ def test_contacts_of_a_leader_are_by_our_clock() -> None:
         peer("unproved"),
     )
     driver.frame("node1", "latency", peers, timestamp=format_timestamp(driver.now_ns + 60 * NS))
-    contacts, contact_ns = driver.observer("node1").report.contacts, driver.now_ns - 3 * NS
+    contacts = driver.observer("node1").report.contacts
+    contact_ns = driver.now_ns - 3 * NS
     assert contacts is not None
     assert contacts.value == {
         "heard": Contact(contact_ns, contact_ns),
@@ -370,7 +395,8 @@ def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
     driver = FoldDriver("node1")
     driver.real_status("node1", "Follower", 5)
     change, *_others = driver.frame("node1", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
-    assert (change.body, driver.observer("node1").report.term) == (StateChange("Follower", "Leader", 0), None)
+    assert change.body == StateChange("Follower", "Leader", 0)
+    assert driver.observer("node1").report.term is None
 
 
 @pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
@@ -395,7 +421,8 @@ def test_statuses_from_before_a_stop_are_dropped() -> None:
     assert driver.observer("node1").report.stopped is not None
     driver.status("node1")
     report = driver.observer("node1").report
-    assert (report.stopped, report.statuses) == (None, (last_status(driver),))
+    assert report.stopped is None
+    assert report.statuses == (last_status(driver),)
 
 
 @pytest.mark.parametrize(
@@ -471,7 +498,8 @@ def test_one_failing_peer_is_a_report_on_peers_but_reachable_alone_is_not() -> N
     driver.frame("node1", "latency", latency(peer("node2"), peer("node3")))
     before = driver.state.has_peer_reports
     driver.frame("node1", "latency", latency(peer("node2"), peer("node3", reachable=False, errors=9)))
-    assert (before, driver.state.has_peer_reports) == (False, True)
+    assert before is False
+    assert driver.state.has_peer_reports is True
 
 
 @pytest.mark.parametrize(
@@ -514,4 +542,5 @@ def test_late_pong_of_a_server_whose_clock_is_ahead_shows_how_long_its_own_ping_
 def test_rest_status_with_an_invalid_field_is_shown_as_partly_skipped() -> None:
     driver = FoldDriver("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 2, 100, THREE) | {"indices": "none"})
-    assert (driver.state.term, driver.observer("node1").skipped) == (2, "a part")
+    assert driver.state.term == 2
+    assert driver.observer("node1").skipped == "a part"

@@ -23,13 +23,16 @@ class Node:
     """Reads the messages about one node. Times are seconds since the epoch."""
 
     def __init__(self) -> None:
-        self.memory, self.report, self.epoch = Memory(is_live=True), MemberReport(), 1
+        self.memory = Memory(is_live=True)
+        self.report = MemberReport()
+        self.epoch = 1
         self.others: list[Memory] = []
 
     def see(self, observation: Observation) -> Reading[Memory]:
         """Read one observation."""
         reading = read(self.memory, self.report, observation, self.others)
-        self.memory, self.report = reading.memory, reading.report
+        self.memory = reading.memory
+        self.report = reading.report
         return reading
 
     def receive(self, second: float, sent: Message, **envelope: object) -> Reading[Memory]:
@@ -77,7 +80,8 @@ def test_request_counts_are_kept_until_they_fall_or_pause() -> None:
         (140, 50, 1, 8, [140], 7),
     ):
         counts = node.lead(second, sample_count=answered, error_count=failed, min_latency_ms=minimum_ms).counts
-        assert ([count.at_ns / NS for count in counts], counts[-1].fastest_ms) == (kept, fastest_ms)
+        assert [count.at_ns / NS for count in counts] == kept
+        assert counts[-1].fastest_ms == fastest_ms
     for second in range(141, 160):
         counts = node.lead(second, sample_count=second, error_count=1).counts
     assert [count.answered for count in counts] == list(range(160 - KEPT_COUNTS, 160))
@@ -113,7 +117,8 @@ def test_latency_by_kind_of_request_is_preferred_to_that_of_a_status_while_it_is
     assert second_of(node.report.contacts) == 100
     for second, typical_ms, measured in ((105, 2, 101), (115, 2, 101), (120, 9, 120), (125, 9, 125)):
         contact = node.lead(second, avg_latency_ms=9)
-        assert (contact.counts[-1].typical_ms, second_of(node.report.latency)) == (typical_ms, measured)
+        assert contact.counts[-1].typical_ms == typical_ms
+        assert second_of(node.report.latency) == measured
     assert node.report.latency is not None
     assert (node.report.latency.value.peers or {})["b"].aggregated == Stats(0, 9, 0, 0)
 
@@ -153,7 +158,8 @@ def test_member_list_dates_from_its_first_status_on_a_connection() -> None:
 
 
 def test_snapshot_of_a_status_counts_only_if_it_is_news() -> None:
-    node, none = Node(), status(snapshot={"has_snapshot": False})
+    node = Node()
+    none = status(snapshot={"has_snapshot": False})
     sent = [status(snapshot_last=0), none, *(status(snapshot_last=index) for index in (7, 7, 9)), none]
     since = [second_of(node.receive(second, item).report.snapshot) for second, item in enumerate(sent)]
     assert since == [None, 1, 2, 2, 4, 4]
@@ -163,11 +169,13 @@ def test_snapshot_of_a_status_counts_only_if_it_is_news() -> None:
 def test_either_uptime_of_a_status_is_reported(sent: Message, text: str) -> None:
     known = Node().receive(100, sent).report.uptime
     assert known is not None
-    assert (known.value.current_uptime, known.value.current_ns) == (text, 5 * NS)
+    assert known.value.current_uptime == text
+    assert known.value.current_ns == 5 * NS
 
 
 def test_partial_metrics_are_merged_and_complete_ones_replace_all() -> None:
-    node, gauge = Node(), {"type": "gauge", "value": 1}
+    node = Node()
+    gauge = {"type": "gauge", "value": 1}
     steps: list[tuple[Message, set[str], dict[str, int]]] = [
         ({"type": "custom_metrics", "data": {"a": gauge, "b{x}": gauge}}, {"a", "b{x}"}, {}),
         (status(custom_metrics={"total_metrics": 3, "metrics": {"c": gauge}}), {"c"}, {"a": NS, "b{x}": NS}),
@@ -177,7 +185,8 @@ def test_partial_metrics_are_merged_and_complete_ones_replace_all() -> None:
     for second, (sent, fresh, lacking_ns) in enumerate(steps, 1):
         report = node.receive(second, sent).report
         assert report.metrics is not None
-        assert (set(report.metrics.value.metrics), report.lacking_metrics_ns) == ({*fresh, *lacking_ns}, lacking_ns)
+        assert set(report.metrics.value.metrics) == {*fresh, *lacking_ns}
+        assert report.lacking_metrics_ns == lacking_ns
 
 
 GO_STATUS = status(node={"id": "a"}, uptime_stats=tracked(50))
@@ -206,7 +215,8 @@ RESTARTS: dict[str, tuple[dict[int, Any], tuple[int, int, int] | None, list[int]
 
 @pytest.mark.parametrize("case", RESTARTS)
 def test_restart_is_reported_only_if_uptimes_prove_it(case: str) -> None:
-    node, (messages, restart_s, kept) = Node(), RESTARTS[case]
+    node = Node()
+    (messages, restart_s, kept) = RESTARTS[case]
     for second, sent in messages.items():
         if sent is None:
             node.reconnect(second)

@@ -117,7 +117,8 @@ async def test_session_reconnects_soon_after_a_suspension() -> None:
         await watcher.until(lambda: PONG in watcher.texts(Kind.FRAME))
         watcher.jump(session, 3600)
         change = await watcher.until_phase(Phase.BACKOFF)
-        assert (change.cause, change.attempt) == (Cause.SLEPT, 0)
+        assert change.cause == Cause.SLEPT
+        assert change.attempt == 0
         assert change.retry_at_ns is not None
         assert change.retry_at_ns - watcher.seen[-1].received_ns <= 2_000_000_000
         watcher.jump(session, 2)
@@ -192,7 +193,8 @@ async def test_close_reason_of_the_gateway_is_reported() -> None:
     gateway = SmallGateway(hold)
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
-    assert (change.cause, change.detail) == (Cause.SERVER_CLOSED, "close code 1008: too slow")
+    assert change.cause == Cause.SERVER_CLOSED
+    assert change.detail == "close code 1008: too slow"
 
 
 @pytest.mark.parametrize("farewell", [b"", text_frame(b"\xff\xfe", opcode=1, is_final=True), b"\xff\xff\xff\xff"])

@@ -27,7 +27,8 @@ async def test_refused_password_is_not_sent_again_by_a_reconnect() -> None:
     gateway.login_answers.extend([(401, "Invalid credentials\n"), (200, "")])
     async with served(gateway) as address, watched(address) as (watcher, session):
         change = await watcher.until_phase(Phase.REJECTED)
-        assert (change.cause, change.detail) == (Cause.BAD_CREDENTIALS, "401 Invalid credentials")
+        assert change.cause == Cause.BAD_CREDENTIALS
+        assert change.detail == "401 Invalid credentials"
         refused = len(watcher.changes)
         session.reconnect_now()
         await watcher.until(lambda: len(watcher.changes) > refused and watcher.changes[-1].phase is Phase.REJECTED)
@@ -43,7 +44,8 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
     refused = RefusedPasswords()
     gateways = [SmallGateway() for _number in range(4)]
     for gateway in gateways:
-        gateway.hold, gateway.has_refresh = say_hello, False
+        gateway.hold = say_hello
+        gateway.has_refresh = False
         gateway.login_answers.extend([(200, ""), (401, "Invalid credentials\n")])
         gateway.socket_answers.extend([(200, ""), (401, "Invalid token\n")])
     async with AsyncExitStack() as running:
@@ -74,7 +76,9 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
 async def test_password_is_tried_at_one_gateway_of_a_cluster_until_one_accepts_it(
     gateways: list[str], expected: list[str]
 ) -> None:
-    refused, credentials, sent = RefusedPasswords(), Credentials("ada", "hunter2"), list[str]()
+    refused = RefusedPasswords()
+    credentials = Credentials("ada", "hunter2")
+    sent = list[str]()
 
     async def send(gateway: str) -> LoginAnswer:
         sent.append(gateway)
@@ -133,7 +137,8 @@ async def test_password_is_not_sent_after_a_redirect() -> None:
     gateway.login_answers.append((307, ""))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert (change.cause, change.detail) == (Cause.INTERCEPTED, "307 redirects to another address")
+    assert change.cause == Cause.INTERCEPTED
+    assert change.detail == "307 redirects to another address"
     assert gateway.calls == ["POST /api/v1/auth/login"]
 
 

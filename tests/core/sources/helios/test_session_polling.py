@@ -151,7 +151,8 @@ async def test_rest_request_follows_no_redirect() -> None:
     async with served(gateway) as address, watched(address) as (watcher, session):
         session.poll(LATENCY)
         await watcher.until(lambda: len(watcher.answers) == 1)
-    assert (watcher.answers[0].status, watcher.answers[0].text) == (307, "over there")
+    assert watcher.answers[0].status == 307
+    assert watcher.answers[0].text == "over there"
     assert not [call for call in gateway.calls if "elsewhere" in call]
 
 
@@ -204,7 +205,8 @@ async def test_has_sent_upgrade_is_true_only_after_the_request_was_sent() -> Non
         await gateway.read(RestCall.STATUS, "t")
         after_read = gateway.has_sent_upgrade
         ws = await gateway.open_socket("t")
-        assert (after_read, gateway.has_sent_upgrade) == (False, True)
+        assert after_read is False
+        assert gateway.has_sent_upgrade is True
         await ws.receive()
         await ws.close()
         await gateway.close()
@@ -243,7 +245,8 @@ async def test_status_is_polled_while_a_proxy_blocks_the_websocket() -> None:
     gateway = behind_a_proxy()
     async with served(gateway) as address, watched(address) as (watcher, session):
         change = await watcher.until_phase(Phase.POLLING)
-        assert (change.cause, change.detail) == (Cause.SOCKET_BLOCKED, "400 Bad Request: no Upgrade here")
+        assert change.cause == Cause.SOCKET_BLOCKED
+        assert change.detail == "400 Bad Request: no Upgrade here"
         assert change.token_expires_at_ns is not None
         await poll_until(watcher, session, lambda: len(gateway.socket_tokens) == 2)
         assert watcher.changes[-1] == change
@@ -279,4 +282,5 @@ async def test_server_that_returns_its_start_page_is_not_a_helios_gateway() -> N
     alone = Credentials(token="given-token-of-the-user")
     async with served(gateway) as address, watched(address, credentials=alone) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert (change.cause, change.detail) == (Cause.NOT_HELIOS, "400 Bad Request")
+    assert change.cause == Cause.NOT_HELIOS
+    assert change.detail == "400 Bad Request"

@@ -63,7 +63,8 @@ async def test_server_error_is_retried() -> None:
         failures = ((Cause.TOO_MANY_LOGINS, ""), (Cause.SERVER_ERROR, "503 no raft"))
         for attempt, (cause, detail) in enumerate(failures, 1):
             await watcher.until(partial(has_failed, watcher, attempt))
-            assert (watcher.changes[-1].cause, watcher.changes[-1].detail) == (cause, detail)
+            assert watcher.changes[-1].cause == cause
+            assert watcher.changes[-1].detail == detail
             watcher.jump(session, 30)
         await watcher.until_phase(Phase.LIVE)
 
@@ -73,7 +74,8 @@ async def test_connection_refused_is_retried() -> None:
         port = listener.getsockname()[1]
     async with watched(Address("http", "127.0.0.1", port)) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
-    assert (change.cause, change.detail) == (Cause.REFUSED, f"127.0.0.1:{port}: Connection refused")
+    assert change.cause == Cause.REFUSED
+    assert change.detail == f"127.0.0.1:{port}: Connection refused"
     assert change.retry_at_ns is not None
     assert change.retry_at_ns > watcher.seen[-1].received_ns
 
@@ -154,7 +156,8 @@ async def test_plain_http_to_a_tls_port_suggests_https() -> None:
 
 
 async def test_renewed_ca_file_is_used_without_a_restart() -> None:
-    authority, tls = trustme.CA(), trusting(trustme.CA())
+    authority = trustme.CA()
+    tls = trusting(trustme.CA())
     context = server_tls(authority)
     async with served(SmallGateway(), context) as address, watched(address, tls=tls) as (watcher, session):
         assert tls.ca_file in (await watcher.until_phase(Phase.BACKOFF)).detail

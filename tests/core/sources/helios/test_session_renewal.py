@@ -40,7 +40,8 @@ async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
         server.expires_s = time.time() + 40
         async with watched(parse_address(server.url), credentials=LOGIN) as (watcher, session):
             await watcher.until_phase(Phase.LIVE)
-            since, sent = len(watcher.changes), 0
+            since = len(watcher.changes)
+            sent = 0
 
             def received() -> list[int]:
                 messages = map(json.loads, watcher.texts(Kind.FRAME))
@@ -66,7 +67,8 @@ async def start_renewal(watcher: SessionWatcher, session: HeliosSession) -> None
 
 @pytest.mark.slow
 async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> None:
-    gateway, sockets = SmallGateway(), []
+    gateway = SmallGateway()
+    sockets = []
     gateway.expires_in = 10
 
     async def hold(ws: web.WebSocketResponse, _request: web.Request) -> None:
@@ -88,7 +90,8 @@ async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> 
 
 @pytest.mark.slow
 async def test_old_socket_stays_if_the_new_one_is_closed_without_a_message() -> None:
-    gateway, sockets = SmallGateway(), []
+    gateway = SmallGateway()
+    sockets = []
     gateway.expires_in = 10
 
     async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
@@ -103,7 +106,8 @@ async def test_old_socket_stays_if_the_new_one_is_closed_without_a_message() -> 
         for text in (PONG, uptime(1, 1)):
             await sockets[0].send_str(text)
         await watcher.until(lambda: uptime(1, 1) in watcher.texts(Kind.FRAME) or watcher.changes[-1].attempt > 0)
-        assert (watcher.changes[-1].phase, len(sockets)) == (Phase.LIVE, 2)
+        assert watcher.changes[-1].phase == Phase.LIVE
+        assert len(sockets) == 2
 
 
 async def test_socket_of_an_opaque_token_is_kept() -> None:

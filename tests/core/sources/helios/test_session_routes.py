@@ -42,7 +42,8 @@ def authority() -> trustme.CA:
 
 
 async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: trustme.CA) -> None:
-    gateway, tls = SmallGateway(), trusting(authority)
+    gateway = SmallGateway()
+    tls = trusting(authority)
     async with served(gateway, server_tls(authority, INTERNAL)) as address:
         async with watched(address, tls=tls) as (watcher, _session):
             assert (await watcher.until_phase(Phase.BACKOFF)).cause is Cause.TLS
@@ -71,7 +72,8 @@ async def test_proxy_error_is_reported_without_the_password(
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong-secret@{where}")
         async with watched(Address("https", INTERNAL, 8443), tls=trusting(authority)) as (watcher, _session):
             change = await watcher.until_phase(Phase.BACKOFF)
-    assert (change.cause, change.detail) == (Cause.PROXY, "407 Proxy Authentication Required; set by HTTPS_PROXY")
+    assert change.cause == Cause.PROXY
+    assert change.detail == "407 Proxy Authentication Required; set by HTTPS_PROXY"
 
 
 @pytest.mark.parametrize(
@@ -147,7 +149,8 @@ async def test_password_is_not_sent_over_http_to_a_remote_host_name(name: str, m
     resolve_to(monkeypatch, "192.0.2.7")
     async with watched(Address("http", name, 8080)) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert (change.cause, change.detail) == (Cause.PLAIN_TEXT, f"{name} is 192.0.2.7")
+    assert change.cause == Cause.PLAIN_TEXT
+    assert change.detail == f"{name} is 192.0.2.7"
 
 
 async def test_password_is_sent_over_http_to_a_local_host_name(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -181,7 +184,8 @@ async def test_message_over_the_size_limit_is_reported(monkeypatch: pytest.Monke
     monkeypatch.setattr(calls, "MAX_MESSAGE_BYTES", 16)
     async with served(SmallGateway()) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
-    assert (change.cause, change.detail) == (Cause.MESSAGE_TOO_BIG, "more than 16.8 MB")
+    assert change.cause == Cause.MESSAGE_TOO_BIG
+    assert change.detail == "more than 16.8 MB"
 
 
 async def test_endless_recording_is_not_saved(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

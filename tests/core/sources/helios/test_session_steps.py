@@ -29,7 +29,8 @@ class StillWatcher(SessionWatcher):
 
     def __init__(self, frame_ns: int = 0) -> None:
         super().__init__()
-        self.frame_ns, self.clock_reads = frame_ns, 0
+        self.frame_ns = frame_ns
+        self.clock_reads = 0
 
     def now_ns(self) -> int:
         """Return the time, and count the call."""
@@ -67,7 +68,8 @@ class ManualGateway(SmallGateway):
 
 
 async def test_each_renewal_joins_both_sockets_and_closes_the_old_one() -> None:
-    gateway, pong = ManualGateway(), message("pong", None)
+    gateway = ManualGateway()
+    pong = message("pong", None)
     async with served(gateway) as address, watched(address, watcher=StillWatcher()) as (watcher, session):
 
         async def renew(number: int) -> None:
@@ -108,7 +110,8 @@ async def test_socket_that_can_be_resumed_is_kept_at_a_renewal() -> None:
 
 @pytest.mark.parametrize(("frame_ns", "at_once"), [(0, BURST_MESSAGES), (BURST_NS // 2, 4)])
 async def test_burst_lets_other_tasks_run_after_a_number_of_messages_or_a_time(frame_ns: int, at_once: int) -> None:
-    gateway, counts = ManualGateway(), [0]
+    gateway = ManualGateway()
+    counts = [0]
     async with served(gateway) as address, watched(address, watcher=StillWatcher(frame_ns)) as (watcher, _session):
         await (await gateway.expect(0, SUBSCRIBE, PING_FRAME)).send_str(f"{PONG}\n" * 3 * at_once)
         async with asyncio.timeout(60):
@@ -120,7 +123,8 @@ async def test_burst_lets_other_tasks_run_after_a_number_of_messages_or_a_time(f
 
 async def test_backoff_is_logged_is_idle_and_can_be_skipped(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.WARNING, "helios_desktop")
-    gateway, watcher = SmallGateway(), StillWatcher()
+    gateway = SmallGateway()
+    watcher = StillWatcher()
     gateway.login_path = LOGIN_PATHS[1]
     gateway.login_answers.extend([(500, "broken"), (200, "")])
     async with served(gateway) as address, watched(address, watcher=watcher) as (_, session):

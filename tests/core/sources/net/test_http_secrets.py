@@ -51,7 +51,8 @@ async def serving(source: str, respond: Callable[[str], str] = str) -> AsyncIter
             logins.append(json.dumps(self.calls[-1][1], ensure_ascii=False))
             return GRPCError(Status.UNAVAILABLE, f"502 {respond(logins[-1])}")
 
-    app, member = web.Application(), Repeating()
+    app = web.Application()
+    member = Repeating()
     app.router.add_route("*", "/{path:.*}", handle)
     member.has_users = True
     async with TestServer(app, host="127.0.0.1") as server, member.serving():

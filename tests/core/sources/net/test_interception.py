@@ -37,7 +37,8 @@ async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int
 
     async with RawTestServer(respond) as server, AsyncExitStack() as stack:
         endpoint = Endpoint(Address("http", "127.0.0.1", server.port or 0), Credentials("ada", "secret"))
-        gateway, member = GatewayClient(endpoint), await stack.enter_async_context(client_of(endpoint))
+        gateway = GatewayClient(endpoint)
+        member = await stack.enter_async_context(client_of(endpoint))
         stack.push_async_callback(gateway.close)
         response = await gateway.read(next(iter(RestCall)), "token")
         assert response.failure is not None
@@ -54,7 +55,8 @@ async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int
 
 async def test_remembered_refusal_still_names_the_proxy() -> None:
     failure = Failure(Cause.BAD_CREDENTIALS, "403 Forbidden", diagnosis=Diagnosis.LOGIN_INTERCEPTED)
-    refused, log_in = RefusedPasswords(), AsyncMock(side_effect=CallError(failure))
+    refused = RefusedPasswords()
+    log_in = AsyncMock(side_effect=CallError(failure))
     for _attempt in range(2):
         with pytest.raises(CallError) as raised:
             await refused.log_in(Credentials("ada", "secret"), "gw", log_in, is_renewal=True)

@@ -12,7 +12,8 @@ REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}
 
 def attempts_of(cause: Cause, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
     """Return when the members a, b and c retry. Each attempt before `fixed_s` fails."""
-    retries, attempts = Retries(has_user=False), []
+    retries = Retries(has_user=False)
+    attempts = []
     rejected = ConnectionChange(Phase.REJECTED, cause)
     for name in "abc":
         retries.on_change(name, rejected, 0)
@@ -45,7 +46,8 @@ def test_declined_question_and_refused_password_are_not_repeated(cause: Cause) -
 
 
 def test_ssh_login_that_has_never_worked_waits_for_the_user() -> None:
-    retries, denied = Retries(has_user=True), ConnectionChange(Phase.REJECTED, Cause.SSH_DENIED)
+    retries = Retries(has_user=True)
+    denied = ConnectionChange(Phase.REJECTED, Cause.SSH_DENIED)
     assert retries.on_change("a", denied, 0).phase is Phase.REJECTED
     retries.on_change("a", ConnectionChange(Phase.LIVE), 0)
     assert retries.on_change("a", denied, 0).retry_at_ns == 60 * NS

@@ -19,7 +19,8 @@ AUTHORITY = trustme.CA()
 @pytest.fixture
 def silent_server() -> Iterator[Address]:
     """A server that completes one TLS handshake, and then hangs."""
-    context, is_over = server_tls(AUTHORITY), threading.Event()
+    context = server_tls(AUTHORITY)
+    is_over = threading.Event()
 
     def serve() -> None:
         with listener.accept()[0]:
@@ -38,7 +39,8 @@ async def test_stream_that_is_cancelled_as_its_handshake_ends_is_closed_at_once(
         def connection_made(self, transport: asyncio.BaseTransport) -> None:
             opening.cancel()
 
-    context, receiver = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), Cancelling()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    receiver = Cancelling()
     AUTHORITY.configure_trust(context)
     opening = asyncio.create_task(open_stream(silent_server, receiver, context, "127.0.0.1"))
     with pytest.raises(asyncio.CancelledError):

@@ -63,8 +63,11 @@ def test_invalid_path_of_a_ca_file_is_reported() -> None:
 
 
 def test_earlier_certificate_stays_in_use_until_both_files_are_renewed(tmp_path: Path) -> None:
-    authority, certificate, key = trustme.CA(), tmp_path / "client.crt", tmp_path / "client.key"
-    old, new = authority.issue_cert("old"), authority.issue_cert("new")
+    authority = trustme.CA()
+    certificate = tmp_path / "client.crt"
+    key = tmp_path / "client.key"
+    old = authority.issue_cert("old")
+    new = authority.issue_cert("new")
     tls = Tls("", str(certificate), str(key))
     old.cert_chain_pems[0].write_to_path(certificate)
     with pytest.raises(TrustError, match=r"Cannot read \S*client.key: No such file"):
@@ -106,7 +109,9 @@ def test_wrong_key_in_a_pipe_is_reported(tmp_path: Path) -> None:
 
 
 def test_encrypted_key_is_refused_without_asking_at_the_terminal(tmp_path: Path) -> None:
-    issued, certificate, key = trustme.CA().issue_cert("client"), tmp_path / "client.pem", tmp_path / "client.key"
+    issued = trustme.CA().issue_cert("client")
+    certificate = tmp_path / "client.pem"
+    key = tmp_path / "client.key"
     certificate.write_bytes(issued.cert_chain_pems[0].bytes())
     private = serialization.load_pem_private_key(issued.private_key_pem.bytes(), None)
     encryption = serialization.BestAvailableEncryption(b"passphrase")

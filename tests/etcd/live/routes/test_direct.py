@@ -58,7 +58,8 @@ async def test_proxy_forwards_the_stream_which_carries_secrets_only_with_tls(
     server, port = await serving(is_encrypted=is_encrypted)
     async with server, proxied(port, "ada:secret") as (proxy, where):
         monkeypatch.setenv("https_proxy", f"http://ada:secret@{where}")
-        route, client = route_to(f"etcd{'s' * is_encrypted}://etcd.internal", trusting(AUTHORITY)), Receiver()
+        route = route_to(f"etcd{'s' * is_encrypted}://etcd.internal", trusting(AUTHORITY))
+        client = Receiver()
         stream = await route.open_api(client)
         await client.wait_for(b"the end")
         assert client.received == b"hello"

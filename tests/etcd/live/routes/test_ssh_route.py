@@ -112,7 +112,8 @@ async def test_calm_and_a_stopped_member_add_nothing_to_the_auth_log(laptop: Lap
         await until(lambda: node.log("Close session")[1:])
         lines = node.log()
         await watched.more_statuses(10)
-        assert (node.log(), len(node.log("Accepted publickey"))) == (lines, 1)
+        assert node.log() == lines
+        assert len(node.log("Accepted publickey")) == 1
     await until(lambda: not node.processes())
     async with prepared(endpoint_of(member)) as route:
         lines = node.log("Starting session")
@@ -167,7 +168,8 @@ async def test_plain_member_needs_no_sudo_and_its_end_is_a_refusal(laptop: Lapto
                 connection.send(await asyncio.get_running_loop().sock_recv(connection, 5))
             server.close()
             await receiver.wait_for(b"never")
-            assert (receiver.received, (await stream.explain(receiver.error)).cause) == (b"hello", Cause.UNREACHABLE)
+            assert receiver.received == b"hello"
+            assert (await stream.explain(receiver.error)).cause == Cause.UNREACHABLE
             with pytest.raises(CallError, match=r"^refused"):
                 await route.open_api(receiver)
     assert node.log("COMMAND=") == []
@@ -220,11 +222,13 @@ async def test_cancelled_question_waits_for_a_reconnect(laptop: Laptop) -> None:
 @pytest.mark.parametrize("has_login", [True, False])
 @pytest.mark.real_server
 async def test_member_gets_its_own_login_or_is_reached_through_another(laptop: Laptop, *, has_login: bool) -> None:
-    first, second = install(laptop.add_node("cp1")), install(laptop.add_node("cp2", is_known=has_login))
+    first = install(laptop.add_node("cp1"))
+    second = install(laptop.add_node("cp2", is_known=has_login))
     first.write("/etc/hosts", "0.0.0.0 cp2\n")  # it leads to this machine, but is none of its addresses
     async with serving() as member, session_with(endpoint_of(member, host="cp2")) as watched:
         await watched.more_statuses(1)
-    assert (bool(first.log("s_client")), bool(second.log("s_client"))) == (not has_login, has_login)
+    assert bool(first.log("s_client")) == (not has_login)
+    assert bool(second.log("s_client")) == has_login
     if not has_login:
         # It may listen only on its own loopback address, so this refusal does not show that it has stopped.
         async with session_with(endpoint_of(member, host="cp2")) as watched:
@@ -236,7 +240,8 @@ async def test_without_a_user_a_refused_login_to_an_unreachable_member_is_repeat
     laptop: Laptop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.etcd.ssh.machine.MAX_LOGIN_RETRY_S", 0.1)
-    first, second = install(laptop.add_node("cp1")), install(laptop.add_node("cp2"))
+    first = install(laptop.add_node("cp1"))
+    second = install(laptop.add_node("cp2"))
     first.write("/etc/hosts", "0.0.0.0 cp2\n")
     keys = (second.folder / "etc/ssh/keys").read_text("utf-8")
     second.write("/etc/ssh/keys", "")
@@ -250,7 +255,8 @@ async def test_without_a_user_a_refused_login_to_an_unreachable_member_is_repeat
 
 @pytest.mark.real_server
 async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Laptop) -> None:
-    first, second = install(laptop.add_node("cp1")), laptop.add_node("cp2")
+    first = install(laptop.add_node("cp1"))
+    second = laptop.add_node("cp2")
     first.write("/etc/hosts", "0.0.0.0 cp2\n")
     second.write("/etc/ssh/keys", "")
     second.write("/boot", 'echo attempt >>"$0/auth.log"')
@@ -340,12 +346,14 @@ async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None
             ]
             assert {result.outcome for result in results} <= {"ok", "note"}
             assert "kubeadm" in results[2].text
-    assert (len(user.questions), [len(node.log("Accepted")) for node in nodes]) == (1, [1, 1])
+    assert len(user.questions) == 1
+    assert [len(node.log("Accepted")) for node in nodes] == [1, 1]
 
 
 @pytest.mark.real_server
 async def test_a_cluster_that_was_tested_needs_no_new_login_and_no_answer(laptop: Laptop) -> None:
-    node, user = install(laptop.add_node("cp1")), User()
+    node = install(laptop.add_node("cp1"))
+    user = User()
     node.configure_sudo("admin ALL=(ALL) ALL")
     async with serving() as member:
         addresses = (endpoint_of(member, "cp1").address,)
@@ -355,7 +363,8 @@ async def test_a_cluster_that_was_tested_needs_no_new_login_and_no_answer(laptop
                 assert "failed" not in [
                     item.outcome async for item in check(config, config.address, now_ns=time.time_ns)
                 ]
-    assert (len(user.questions), len(node.log("Accepted"))) == (1, 1)
+    assert len(user.questions) == 1
+    assert len(node.log("Accepted")) == 1
     await until(lambda: not node.processes())
 
 

@@ -12,7 +12,8 @@ _ID = "61bafb7819993ab"
 
 def _history(*runs: tuple[int, bool, float]) -> LogHistory:
     """Return the history of runs that each have a length, a clean end or none, and a time until the next start."""
-    lines, at_s = [], 0.0
+    lines = []
+    at_s = 0.0
     for term, (ran_s, is_clean, down_s) in enumerate((*runs, (10, False, 0)), 2):
         lines += [
             written("starting an etcd server", at_s, fields={"name": "m"}),
@@ -34,7 +35,8 @@ def _causes(*runs: tuple[int, bool, float]) -> list[str]:
 
 def test_outage_of_a_quick_restart_begins_within_its_stop() -> None:
     history = _history((10, True, 0.03))
-    (stop,), (outage,) = history.faults, history.outages
+    (stop,) = history.faults
+    (outage,) = history.outages
     assert outage.began_ns[1] <= (stop.until_ns or 0)
 
 

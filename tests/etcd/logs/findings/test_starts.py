@@ -74,7 +74,8 @@ def test_end_of_a_member_that_has_joined_counts_only_if_it_will_happen_again(lin
     ],
 )
 def test_member_that_its_peers_reject_is_blamed_only_if_it_has_not_joined(error: str, cause: str) -> None:
-    first, other = probed("b2", error), probed("c3", error)
+    first = probed("b2", error)
+    other = probed("c3", error)
     assert cause_of(start(0), first, other, WAITING) == cause
     assert cause_of(start(0), first, WAITING) == f"probably {cause}"
     assert cause_of(start(0), first, WAITING, ready(9)) == ""

@@ -97,4 +97,5 @@ def test_expired_certificate_is_that_of_the_peer() -> None:
         logged(at_s, "prober detected unhealthy status", {"remote-peer-id": "b2", "error": error}) for at_s in (5, 9)
     ]
     (fault,) = find_symptoms([member(*lines)], {"b2": "b"})
-    assert (fault.cause, fault.members) == ("certificate", ("b",))
+    assert fault.cause == "certificate"
+    assert fault.members == ("b",)

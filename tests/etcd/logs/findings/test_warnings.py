@@ -52,7 +52,8 @@ def test_flood_of_different_errors_loses_no_count_and_no_slow_sync(monkeypatch: 
     assert len(parsed(*lines).warnings) <= 500
     rows = listed(*lines)
     assert ("slow fdatasync", 1, 1.5) in rows
-    assert (len(rows), sum(count for _message, count, _worst in rows)) == (100, 1001)
+    assert len(rows) == 100
+    assert sum(count for _message, count, _worst in rows) == 1001
 
 
 def test_copy_of_a_file_is_not_counted_twice() -> None:
@@ -66,7 +67,8 @@ def test_stopped_member_has_its_last_error() -> None:
     (history,) = read_history([parsed(*lines)])
     assert history.faults[0].text.endswith("Its last error was: “gave up: its cause”.")
     row = history.warnings[0]
-    assert (row.message, after_start_s(row.last_ns)) == ("last error before it stopped: gave up: its cause", 99)
+    assert row.message == "last error before it stopped: gave up: its cause"
+    assert after_start_s(row.last_ns) == 99
 
 
 def test_missing_quorum_names_the_peers_that_refuse_connections() -> None:

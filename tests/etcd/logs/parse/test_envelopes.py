@@ -192,7 +192,8 @@ def test_envelope_merging_and_other_programs_do_not_change_the_answer(form: str,
             rows[index:index] = strangers(rows[index])
         text = FORMS[form](rows[::order]).replace("\n", rng.choice(["\n", "\r\n"]))
         files = read(text.encode(rng.choice(["utf-8", "utf-8-sig", "utf-16"])))
-        assert (sum(file.total for file in files), sum(file.unreadable for file in files)) == (total, 0)
+        assert sum(file.total for file in files) == total
+        assert sum(file.unreadable for file in files) == 0
         assert list(map(answer, read_history(files))) == [answer(whole_history(case))]
 
 
@@ -201,10 +202,8 @@ def test_envelope_merging_and_other_programs_do_not_change_the_answer(form: str,
 def test_text_format_of_3_4_keeps_its_messages_in_every_envelope(form: str) -> None:
     lines = [line.decode().strip() for line in real_lines("one-way-cut-3.4")["n1.log"]]
     (file,) = read(FORMS[form]([_Row("2026-12-26T09:34:15Z", "n1", "etcd", line) for line in lines]).encode())
-    assert (file.total, {line.msg for line in file.lines}) == (
-        parsed(*lines).total,
-        {line.msg for line in parsed(*lines).lines},
-    )
+    assert file.total == parsed(*lines).total
+    assert {line.msg for line in file.lines} == {line.msg for line in parsed(*lines).lines}
 
 
 def test_export_that_exceeds_the_buffers_is_read_in_parts(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -234,9 +233,11 @@ def test_panic_under_another_heading_is_not_etcds(heading: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_damaged_envelope_raises_nothing(form: str) -> None:
-    rng, whole = random.Random(1), FORMS[form](merged(CASES[0])[-3:])
+    rng = random.Random(1)
+    whole = FORMS[form](merged(CASES[0])[-3:])
     for _ in range(60):
-        at, damage = rng.randrange(len(whole)), rng.choice([*'"\\\n,{[', "\\ud800", "\\u001b", "[" * 2000])
+        at = rng.randrange(len(whole))
+        damage = rng.choice([*'"\\\n,{[', "\\ud800", "\\u001b", "[" * 2000])
         for file in read((whole[:at] + damage + whole[at + rng.randrange(3) :]).encode()):
             assert f"{file.host}{file.remark}{file.found}".isprintable()
 

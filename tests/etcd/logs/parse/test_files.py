@@ -43,7 +43,8 @@ def tar(data: bytes, name: str = "./a/etcd.log") -> bytes:
     with tarfile.open(fileobj=out, mode="w") as archive:
         for kind in (tarfile.SYMTYPE, tarfile.LNKTYPE, tarfile.CHRTYPE, tarfile.FIFOTYPE, tarfile.DIRTYPE):
             special = tarfile.TarInfo("../special")
-            special.type, special.linkname = kind, "/etc/passwd"
+            special.type = kind
+            special.linkname = "/etc/passwd"
             archive.addfile(special)
         entry = tarfile.TarInfo(name)
         entry.size = len(data)
@@ -92,7 +93,8 @@ def test_cut_off_file_is_read_up_to_there(packing: str, tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("packing", PACKED)
 def test_damage_raises_only_the_error_for_the_user(packing: str, tmp_path: Path) -> None:
-    rng, whole = random.Random(1), PACKED[packing][0](LOG[:1000])
+    rng = random.Random(1)
+    whole = PACKED[packing][0](LOG[:1000])
     good = saved(tmp_path / "good", LOG[:1000])
     for _ in range(60):
         data = bytearray(whole)

@@ -54,7 +54,10 @@ ENVELOPES = {
 @pytest.mark.parametrize(("host", "lines"), ENVELOPES.values(), ids=ENVELOPES)
 def test_line_is_found_in_its_envelope(host: str, lines: list[str]) -> None:
     file = parsed(*lines)
-    assert (file.host, file.total, file.unreadable, file.remark) == (host, 1, 0, "")
+    assert file.host == host
+    assert file.total == 1
+    assert file.unreadable == 0
+    assert file.remark == ""
     assert [(line.msg, after_start_s(line.at_ns), line.number) for line in file.lines] == [(LEADER, 1.5, len(lines))]
 
 
@@ -81,7 +84,10 @@ def test_output_of_other_programs_is_neither_counted_nor_unreadable() -> None:
         "Jan 01 00:01:00 cp1 caddy[2]: panic: not ours",
         "Jan 01 00:01:00 cp1 systemd[1]: caddy.service: Main process exited, code=exited, status=2/INVALIDARGUMENT",
     )
-    assert (file.total, file.unreadable, len(file.lines), file.seconds) == (1, 0, 1, ((START_S + 1, START_S + 1),))
+    assert file.total == 1
+    assert file.unreadable == 0
+    assert len(file.lines) == 1
+    assert file.seconds == ((START_S + 1, START_S + 1),)
     assert parsed(other).total == 0
 
 
@@ -89,7 +95,8 @@ def test_output_of_other_programs_is_neither_counted_nor_unreadable() -> None:
 def test_first_and_last_line_that_are_cut_off_are_unreadable(envelope: str) -> None:
     data = (f"{envelope}{LINE}\n" * 4).encode()[60:-20]
     (file,) = parse_log("cut", (data[index : index + 7] for index in range(0, len(data), 7)))
-    assert (file.total, file.unreadable) == (2, 2)
+    assert file.total == 2
+    assert file.unreadable == 2
 
 
 def test_first_line_that_has_lost_its_envelope_is_no_other_member() -> None:
@@ -100,7 +107,8 @@ def test_first_line_that_has_lost_its_envelope_is_no_other_member() -> None:
 
 def test_line_that_continues_a_torn_one_is_read() -> None:
     file = parsed(LINE[:50] + LINE)
-    assert (file.total, file.unreadable) == (1, 1)
+    assert file.total == 1
+    assert file.unreadable == 1
 
 
 def test_seconds_include_lines_that_are_not_kept() -> None:
@@ -137,9 +145,13 @@ def test_text_format_of_3_4_has_todays_messages() -> None:
     )
     start, member, leader, slow = file.lines
     assert start.fields == {"etcd-version": "3.4.16", "name": "n1", "election-timeout": "1000ms"}
-    assert (member.msg, member.fields) == ("restarting local member", {"local-member-id": "ab", "cluster-id": "cd"})
-    assert (leader.msg, leader.at_ns) == (LEADER, member.at_ns)
-    assert (slow.fields["key"], slow.fields["took"], slow.fields["response size"]) == ("/registry/pods", "1.5s", 77)
+    assert member.msg == "restarting local member"
+    assert member.fields == {"local-member-id": "ab", "cluster-id": "cd"}
+    assert leader.msg == LEADER
+    assert leader.at_ns == member.at_ns
+    assert slow.fields["key"] == "/registry/pods"
+    assert slow.fields["took"] == "1.5s"
+    assert slow.fields["response size"] == 77
     assert "read as UTC" in file.remark
     assert "whole seconds" in file.remark
 
@@ -169,7 +181,8 @@ def test_journal_of_3_4_gets_its_year_from_a_later_line_of_raft() -> None:
         "Dec 31 23:59:58 cp1 etcd[1]: name = n1", f"Jan 01 00:00:01 cp1 etcd[1]: raft2026/01/01 00:00:01 INFO: {LEADER}"
     )
     assert [(line.number, after_start_s(line.at_ns)) for line in file.lines] == [(1, -2), (2, 1)]
-    assert (file.unreadable, "no year" in file.remark) == (0, False)
+    assert file.unreadable == 0
+    assert ("no year" in file.remark) is False
 
 
 def test_journal_without_any_year_is_from_the_last_twelve_months() -> None:
@@ -191,13 +204,15 @@ def test_pager_leaves_the_whole_fields_and_the_beginning_of_a_fatal_error() -> N
         ("slow fdatasync", {"took": "2.5s"}),
         ("cannot go…", {}),
     ]
-    assert (file.unreadable, "--no-pager" in file.remark) == (1, True)
+    assert file.unreadable == 1
+    assert ("--no-pager" in file.remark) is True
 
 
 def test_term_that_may_be_cut_off_is_not_read() -> None:
     line = f"raft2026/01/01 00:00:00 INFO: {LEADER}"
     (file,) = parse_log("cut", [f"{line}\n{line[:-1]}".encode()])
-    assert ([line.msg for line in file.lines], file.unreadable) == ([LEADER], 1)
+    assert [line.msg for line in file.lines] == [LEADER]
+    assert file.unreadable == 1
 
 
 @pytest.mark.parametrize(("text", "expected_ns"), [("1m2.5s", 62_500_000_000), ("8.1µs", 8100), ("soon", 0), (None, 0)])
@@ -214,7 +229,8 @@ def test_damaged_and_hostile_lines_raise_nothing() -> None:
     lines += ['{"level":' + "[" * 100_000, '{"log":' + "[" * 100_000, '{"MESSAGE":"{\\"MESSAGE\\":1}"}']
     whole = [line for _, its in ENVELOPES.values() for line in its]
     for _ in range(3000):
-        line, at = rng.choice(whole), rng.randrange(80)
+        line = rng.choice(whole)
+        at = rng.randrange(80)
         lines.append(line[:at] + rng.choice(["", "9", "99", " ", "\\", '"', "é"]) + line[at + rng.randrange(3) :])
     files = parse_log("hostile", ["\n".join(lines).encode()])
     kept = [line for file in files for line in file.lines]

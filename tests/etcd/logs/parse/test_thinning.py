@@ -21,9 +21,13 @@ def request(at_s: float, took: str = "400ms", size: int = 9, client: str = "10.0
 
 def test_worst_line_of_a_second_stands_for_all() -> None:
     first, second = parsed(request(0.25), request(0.5, "1.2s"), request(0.75, "900ms"), request(1)).lines
-    assert (first.number, first.count, first.fields["time spent"]) == (2, 3, "1.2s")
-    assert (after_start_s(first.first_ns), after_start_s(first.last_ns)) == (0.25, 0.75)
-    assert (second.count, second.span_ns) == (1, None)
+    assert first.number == 2
+    assert first.count == 3
+    assert first.fields["time spent"] == "1.2s"
+    assert after_start_s(first.first_ns) == 0.25
+    assert after_start_s(first.last_ns) == 0.75
+    assert second.count == 1
+    assert second.span_ns is None
 
 
 def test_lines_are_not_merged_across_an_event() -> None:
@@ -45,7 +49,8 @@ def test_long_flood_keeps_its_worst_line_and_the_rare_ones() -> None:
     flood = [line for line in file.lines if line.msg == "request stats"]
     assert len(file.lines) < LIMIT
     assert sum(line.count for line in flood) == 3000
-    assert (after_start_s(flood[0].first_ns), after_start_s(flood[-1].last_ns)) == (0, 2999)
+    assert after_start_s(flood[0].first_ns) == 0
+    assert after_start_s(flood[-1].last_ns) == 2999
     assert [after_start_s(line.at_ns) for line in flood if line.fields["time spent"] == "7s"] == [1234]
     assert [line.number for line in file.lines if line not in flood] == [2001, 2002]
 
@@ -56,7 +61,8 @@ def test_campaigns_are_not_merged_across_a_time_as_follower() -> None:
     file = parsed(*lines)
     assert len(file.lines) < LIMIT
     at = next(index for index, line in enumerate(file.lines) if "follower" in line.msg)
-    assert (after_start_s(file.lines[at - 1].last_ns), after_start_s(file.lines[at + 1].at_ns)) == (1500, 1502)
+    assert after_start_s(file.lines[at - 1].last_ns) == 1500
+    assert after_start_s(file.lines[at + 1].at_ns) == 1502
 
 
 def test_memory_is_bounded_if_no_two_lines_are_alike() -> None:

@@ -12,7 +12,8 @@ def test_member_with_another_revision_than_the_majority_is_named(missing: int) -
     cluster = PolledCluster()
     cluster.change("c", missing_revisions=missing)
     cluster.run(4)
-    assert (cluster.state.health.level, cluster.found) == (Health.CRITICAL, [("data_differs", "c")])
+    assert cluster.state.health.level == Health.CRITICAL
+    assert cluster.found == [("data_differs", "c")]
     cluster.change("c", missing_revisions=0)
     cluster.run(20)
     assert cluster.findings == [("data_differs", "c", True)]

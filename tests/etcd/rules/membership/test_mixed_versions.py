@@ -15,7 +15,8 @@ def test_older_members_are_named_an_hour_after_the_last_restart(version: str, le
     assert cluster.findings == []
     cluster.run(10)
     assert [item.text() for item in cluster.incidents] == [f"members run different versions (3.5.30 and {version})"]
-    assert (cluster.found, cluster.state.health.level) == ([("mixed_versions", "ac")], level)
+    assert cluster.found == [("mixed_versions", "ac")]
+    assert cluster.state.health.level == level
     cluster.change("ac", version=version)
     cluster.run(6)
     assert cluster.findings == [("mixed_versions", "ac", True)]

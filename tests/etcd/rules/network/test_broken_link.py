@@ -14,8 +14,10 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
     cluster.change("b", cut="c")
     cluster.run(8)
     assert cluster.found == [("broken_link", "bc")]
-    assert (cluster.state.health.level, cluster.state.health.writes) == (Health.DEGRADED, Writes.WORKING)
-    assert (cluster.state.health.tolerance, cluster.state.health.detail) == (None, "Writes work.")
+    assert cluster.state.health.level == Health.DEGRADED
+    assert cluster.state.health.writes == Writes.WORKING
+    assert cluster.state.health.tolerance is None
+    assert cluster.state.health.detail == "Writes work."
     cluster.change("b", cut="")
     cluster.run(32)
     assert cluster.findings == [("broken_link", "bc", True)]
@@ -71,7 +73,8 @@ def after_power_loss(stale: str) -> PolledCluster:
 def test_old_connections_get_two_minutes_and_blame_no_member() -> None:
     cluster = after_power_loss("ab")
     cluster.run(60)
-    assert (cluster.found, cluster.state.health.tolerance) == ([], None)
+    assert cluster.found == []
+    assert cluster.state.health.tolerance is None
     cluster.run(70)
     assert cluster.found == [("broken_link", "")]
 

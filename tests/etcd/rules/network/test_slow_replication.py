@@ -26,12 +26,14 @@ def test_link_that_became_slow_is_named_by_its_two_ends() -> None:
 
 def test_slow_link_between_followers_is_a_note() -> None:
     cluster = publishing("bc", 600, 610)
-    assert (cluster.found, cluster.state.health.level) == ([("slow_replication", "bc")], Health.HEALTHY)
+    assert cluster.found == [("slow_replication", "bc")]
+    assert cluster.state.health.level == Health.HEALTHY
 
 
 def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link() -> None:
     cluster = publishing("abc", 25, 130, 175, 190)
-    assert (cluster.findings, cluster.state.health.level) == ([], Health.HEALTHY)
+    assert cluster.findings == []
+    assert cluster.state.health.level == Health.HEALTHY
 
 
 @pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])

@@ -9,7 +9,8 @@ def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
     cluster = PolledCluster()
     cluster.change("b", measured={"open_files": 830, "max_open_files": 1_024})
     cluster.run(4)
-    assert (cluster.found, cluster.state.health.level) == ([("open_files", "b")], Health.HEALTHY)
+    assert cluster.found == [("open_files", "b")]
+    assert cluster.state.health.level == Health.HEALTHY
     cluster.change("b", measured={"open_files": 905, "max_open_files": 1_024})
     cluster.run(4)
     assert cluster.state.health.headline == "b is running out of open files (new clients have to wait)"
@@ -23,7 +24,8 @@ def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
     for measured in ({"open_files": 1_020, "max_open_files": 1_024}, {"max_open_files": 1_024}):
         cluster.change("b", measured=measured)
         cluster.run(10)
-    assert (cluster.findings, cluster.state.health.level) == ([("open_files", "b", False)], Health.UNKNOWN)
+    assert cluster.findings == [("open_files", "b", False)]
+    assert cluster.state.health.level == Health.UNKNOWN
 
 
 def test_cluster_is_not_called_healthy_while_a_member_without_metrics_serves_no_new_connection() -> None:

@@ -9,8 +9,10 @@ from tests.support.polled_cluster import PolledCluster
 def test_member_that_is_defragmented_is_not_lost() -> None:
     # From 10.3 s on, the follower n2 was defragmented for 7 s.
     health = state_at("defrag_pause", 16).health
-    assert (health.level, health.headline) == (Health.DEGRADED, "n2 is being defragmented")
-    assert (health.members["n2"].reachability, health.tolerance) == (Reachability.REACHABLE, 1)
+    assert health.level == Health.DEGRADED
+    assert health.headline == "n2 is being defragmented"
+    assert health.members["n2"].reachability == Reachability.REACHABLE
+    assert health.tolerance == 1
 
 
 def test_defragmentation_is_a_calm_line_although_nothing_is_applied() -> None:

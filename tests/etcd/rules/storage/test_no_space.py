@@ -12,7 +12,8 @@ def test_alarm_is_critical_until_it_is_disarmed_but_a_small_database_is_not_full
     cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=size)
     cluster.run(6)
     health = cluster.state.health
-    assert (health.level, health.writes) == (Health.CRITICAL, Writes.STOPPED)
+    assert health.level == Health.CRITICAL
+    assert health.writes == Writes.STOPPED
     assert health.headline == f"Writes are refused ({detail})"
     assert ("full" in health.text) == (size == QUOTA)
     cluster.change("abc", errors=(), size=1_000_000)

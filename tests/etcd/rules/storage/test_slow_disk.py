@@ -18,19 +18,20 @@ def test_slow_disk_of_the_leader_is_degraded_while_it_lasts() -> None:
     # From 6 to 22 s, each write to the disk of the leader n1 took 400 ms longer.
     assert state_at("slow_disk_of_leader", 5).health.level is Health.HEALTHY
     health = state_at("slow_disk_of_leader", 15).health
-    assert (health.level, health.leader, health.headline) == (Health.DEGRADED, "n1", "n1 has a slow disk")
+    assert health.level == Health.DEGRADED
+    assert health.leader == "n1"
+    assert health.headline == "n1 has a slow disk"
     (incident,) = incidents_of("slow_disk_of_leader")
-    assert (incident.cause, incident.nodes, incident.main.detail) == (
-        "slow_disk",
-        ("n1",),
-        "p99 WAL fsync up to 510\xa0ms",
-    )
+    assert incident.cause == "slow_disk"
+    assert incident.nodes == ("n1",)
+    assert incident.main.detail == "p99 WAL fsync up to 510\xa0ms"
 
 
 def test_election_because_of_a_slow_disk_belongs_to_its_incident() -> None:
     # From 19 s on, each write to the disk of the leader n1 took 3 s longer.
     (incident,) = incidents_of("slow_disk_election")
-    assert (incident.nodes, incident.new_leader) == (("n1",), "n2")
+    assert incident.nodes == ("n1",)
+    assert incident.new_leader == "n2"
     assert incident.cause == "slow_disk"
 
 

@@ -17,7 +17,9 @@ WRITES_PER_S = 100
 
 def after(course: Course, minutes: int, step_s: int = 20) -> PolledCluster:
     cluster = PolledCluster(1, calm_s=0)
-    cluster.load.index, cluster.load.per_second, size = 10_000_000, WRITES_PER_S, 0
+    cluster.load.index = 10_000_000
+    cluster.load.per_second = WRITES_PER_S
+    size = 0
     for second in range(0, 60 * minutes, step_s):
         megabytes, keys, history_s = course(second)
         size = max(size, round(megabytes * MB))
@@ -73,10 +75,12 @@ def test_harmless_growth_is_no_incident(course: Course) -> None:
 )
 def test_advice_for_a_full_database_fits_what_fills_it(keys: int, used: int, expected: list[str]) -> None:
     cluster = PolledCluster(1, calm_s=0)
-    cluster.load.index, measured = 100_000, {"keys": keys, "compact_revision": 0}
+    cluster.load.index = 100_000
+    measured = {"keys": keys, "compact_revision": 0}
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",), size=QUOTA, used=used, measured=measured)
     cluster.run(10)
-    assert (cluster.findings, actions(cluster)) == ([("no_space", "", False)], expected)
+    assert cluster.findings == [("no_space", "", False)]
+    assert actions(cluster) == expected
 
 
 def test_cause_that_is_found_later_is_that_of_the_same_incident() -> None:

@@ -58,20 +58,26 @@ class Safety:
     def replay(self, index: int) -> StateMachine:
         """Return the state machine after the committed entries up to `index`; it must not be modified."""
         if index < self._replayed_index:
-            self._replayed, self._replayed_index = StateMachine(_EMPTY), 0
+            self._replayed = StateMachine(_EMPTY)
+            self._replayed_index = 0
         self._replayed.apply(self.committed[self._replayed_index : index])
         self._replayed_index = index
         return self._replayed
 
     def _check(self, server: SimulatedNode, last: _LastState, cluster: RaftCluster) -> None:
-        raft, storage, log = server.raft, server.storage, server.storage.log
+        raft = server.raft
+        storage = server.storage
+        log = server.storage.log
         if raft is not last.raft:
-            last.raft, last.last_leader_term, last.commit_index = raft, 0, 0
+            last.raft = raft
+            last.last_leader_term = 0
+            last.commit_index = 0
         if log.base_index != last.base_index or log.entries != last.entries:
             first_new = self._check_append_only(server, last)
             self._check_matching(server.id, log, first_new)
             last.commit_index = min(last.commit_index, first_new - 1)
-            last.entries, last.base_index = log.entries.copy(), log.base_index
+            last.entries = log.entries.copy()
+            last.base_index = log.base_index
         if raft is not None:
             if raft.leader_state is None:
                 last.last_leader_term = 0
@@ -87,7 +93,8 @@ class Safety:
 
     def _check_append_only(self, server: SimulatedNode, last: _LastState) -> int:
         """Check Leader Append-Only, and return the index of the first new entry."""
-        log, old = server.storage.log, last.entries
+        log = server.storage.log
+        old = last.entries
         index = max(log.base_index, last.base_index) + 1
         old_last = last.base_index + len(old)
         end = min(log.last_index, old_last)
@@ -102,7 +109,8 @@ class Safety:
     def _check_matching(self, node: str, log: RaftLog, first_new: int) -> None:
         """Check Log Matching: each (index, term) must be the same entry after the same term on all servers."""
         for index in range(first_new, log.last_index + 1):
-            entry, prev_term = _entry_at(log, index), log.term_at(index - 1)
+            entry = _entry_at(log, index)
+            prev_term = log.term_at(index - 1)
             known = self._entries.setdefault((index, entry.term), (entry, prev_term))
             if known != (entry, prev_term):
                 raise ViolationError("Log Matching", f"{node} has a different entry {index} of term {entry.term}")

@@ -8,7 +8,8 @@ from helios_gateway.simulation.engine.reports import SessionRecord, SimulatedUpt
 def test_runs_and_changes_of_leadership_are_recorded() -> None:
     uptime = RunHistory()
     uptime.started(10.0, 1)
-    led_s, old = [], RaftState.FOLLOWER
+    led_s = []
+    old = RaftState.FOLLOWER
     for at_s, role, term in (
         (12.0, RaftState.CANDIDATE, 2),
         (13.0, RaftState.LEADER, 2),
@@ -39,4 +40,6 @@ def test_history_has_a_maximum_length() -> None:
         uptime.started(run, 1)
         uptime.stopped(run + 0.5, 1, "stop")
     record = uptime.to_record()
-    assert (len(record.sessions), len(record.events), record.sessions[-1].start_s) == (1000, 100, 1_099)
+    assert len(record.sessions) == 1000
+    assert len(record.events) == 100
+    assert record.sessions[-1].start_s == 1_099

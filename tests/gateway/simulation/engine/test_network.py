@@ -68,7 +68,8 @@ def test_healing_a_node_leaves_the_faults_of_other_nodes() -> None:
     faulty.partition(frozenset("b"), frozenset("d"), one_way=False)
     faulty.heal(frozenset("a"))
     assert faulty.arrivals("a", "c", 0.0) == (0.001,)
-    assert (loss_rate(faulty, "b", "c"), loss_rate(faulty, "d", "b")) == (1.0, 1.0)
+    assert loss_rate(faulty, "b", "c") == 1.0
+    assert loss_rate(faulty, "d", "b") == 1.0
     faulty.heal(frozenset("b"))
     assert faulty.is_healthy
 

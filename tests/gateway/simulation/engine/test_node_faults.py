@@ -34,12 +34,14 @@ def test_frozen_leader_is_replaced_and_follows_once_thawed() -> None:
     simulation.advance(10.0)
     frozen = simulation.view(leader)
     assert not frozen.is_running
-    assert (frozen.term, frozen.commit_index) == (before.term, before.commit_index)
+    assert frozen.term == before.term
+    assert frozen.commit_index == before.commit_index
     successor = leader_of(simulation)
     simulation.apply(Thaw(leader))
     simulation.advance(1.0)
     thawed = simulation.view(leader)
-    assert (thawed.role, thawed.leader) == ("Follower", successor)
+    assert thawed.role == "Follower"
+    assert thawed.leader == successor
     assert thawed.uptime.sessions == before.uptime.sessions
     assert thawed.commit_index > before.commit_index
 
@@ -58,7 +60,9 @@ def test_node_with_an_empty_disk_receives_the_log_again() -> None:
     simulation.apply(Stop(follower))
     simulation.apply(Start(follower, empty_disk=True))
     empty = simulation.view(follower)
-    assert (empty.term, empty.last_log_index, len(empty.uptime.sessions)) == (0, 0, 1)
+    assert empty.term == 0
+    assert empty.last_log_index == 0
+    assert len(empty.uptime.sessions) == 1
     simulation.advance(1.0)
     assert simulation.view(follower).commit_index >= simulation.view(leader).commit_index - 10
 
@@ -126,7 +130,8 @@ def test_go_gateway_calls_a_peer_reachable_although_its_packets_are_dropped() ->
     assert not simulation.view(leader).latency[follower].reachable
     view = as_go_gateway(simulation.view(leader))
     record = view.latency[follower]
-    assert (record.reachable, record.consecutive_errors) == (True, 0)
+    assert record.reachable is True
+    assert record.consecutive_errors == 0
     assert record.last_contact_s is not None
     assert record.last_contact_s < simulation.now_s - 19.0
     match_index = next(peer.match_index for peer in view.peers if peer.id == follower)

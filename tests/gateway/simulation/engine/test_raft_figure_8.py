@@ -56,7 +56,9 @@ class Figure8:
 
     def run(self) -> None:
         """Run the steps up to (d): S5 becomes leader, and replaces an entry that S1, S2, S3 and S4 have."""
-        s1, s2, s5 = "node1", "node2", "node5"
+        s1 = "node1"
+        s2 = "node2"
+        s5 = "node5"
         self.campaign(s1)
         self.deliver_messages()
         self.raft(s1).tick(self.event_queue.now)

@@ -33,7 +33,8 @@ def configuration_indices(storage: Storage) -> list[int]:
 
 def test_appending_tracks_the_last_entry_and_the_configurations() -> None:
     storage = ten_entries()
-    assert (storage.log.last_index, storage.log.last_term) == (10, 5)
+    assert storage.log.last_index == 10
+    assert storage.log.last_term == 5
     assert configuration_indices(storage) == [0, 3, 7]
     assert [storage.configuration_at(index) for index in (2, 3, 6, 7, 10)] == [THREE, FOUR, FOUR, TWO, TWO]
 
@@ -41,15 +42,21 @@ def test_appending_tracks_the_last_entry_and_the_configurations() -> None:
 def test_truncating_the_log_removes_its_configurations() -> None:
     storage = ten_entries()
     storage.truncate(7)
-    assert (storage.log.last_index, storage.log.last_term, configuration_indices(storage)) == (6, 3, [0, 3])
+    assert storage.log.last_index == 6
+    assert storage.log.last_term == 3
+    assert configuration_indices(storage) == [0, 3]
     storage.truncate(1)
-    assert (storage.log.last_index, storage.log.last_term, configuration_indices(storage)) == (0, 0, [0])
+    assert storage.log.last_index == 0
+    assert storage.log.last_term == 0
+    assert configuration_indices(storage) == [0]
 
 
 def test_log_compaction_leaves_trailing_entries() -> None:
     storage = ten_entries()
     storage.save_snapshot(snapshot(7, 4, TWO), trailing_entries=2)
-    assert (storage.log.base_index, storage.log.base_term, len(storage.log.entries)) == (5, 3, 5)
+    assert storage.log.base_index == 5
+    assert storage.log.base_term == 3
+    assert len(storage.log.entries) == 5
     assert storage.log.entries[0].command == Put(6, 6, 10)
     assert configuration_indices(storage) == [7]
     storage.save_snapshot(snapshot(7, 4, TWO), trailing_entries=7)
@@ -66,7 +73,9 @@ def test_installed_snapshot_keeps_later_entries_if_the_log_matches() -> None:
     for index, left, configurations in ((4, 6, [4, 7]), (7, 3, [7]), (10, 0, [10])):
         storage = ten_entries()
         storage.install_snapshot(snapshot(index, (index + 1) // 2))
-        assert (storage.log.base_index, len(storage.log.entries), storage.log.last_index) == (index, left, 10)
+        assert storage.log.base_index == index
+        assert len(storage.log.entries) == left
+        assert storage.log.last_index == 10
         assert configuration_indices(storage) == configurations
 
 
@@ -75,8 +84,12 @@ def test_installed_snapshot_replaces_a_log_that_does_not_match() -> None:
         storage = ten_entries()
         storage.install_snapshot(snapshot(index, term))
         log = storage.log
-        assert (log.base_index, log.base_term, log.last_index, log.last_term) == (index, term, index, term)
-        assert (log.entries, storage.configurations) == ([], [(index, FOUR)])
+        assert log.base_index == index
+        assert log.base_term == term
+        assert log.last_index == index
+        assert log.last_term == term
+        assert log.entries == []
+        assert storage.configurations == [(index, FOUR)]
 
 
 def test_state_machine_size_is_that_of_the_latest_values() -> None:
@@ -84,4 +97,5 @@ def test_state_machine_size_is_that_of_the_latest_values() -> None:
     machine.apply(
         [LogEntry(1, Put(1, 7, 100)), LogEntry(1, None), LogEntry(1, Put(2, 8, 50)), LogEntry(1, Put(3, 7, 30))]
     )
-    assert (machine.size_bytes, machine.values) == (80, {7: Put(3, 7, 30), 8: Put(2, 8, 50)})
+    assert machine.size_bytes == 80
+    assert machine.values == {7: Put(3, 7, 30), 8: Put(2, 8, 50)}

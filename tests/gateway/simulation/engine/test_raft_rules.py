@@ -102,13 +102,15 @@ def vote(term: int, last: tuple[int, int], *, sender: str = "b", is_transfer: bo
 def test_append_entries_of_an_older_term_is_rejected() -> None:
     server = SingleServer(1, 2, term=3)
     assert server.receive(append((2, 2), 2, term=2)) == [AppendReply("a", "b", 3, 5, False, 2)]
-    assert (server.terms, server.raft.leader) == ([1, 2], "")
+    assert server.terms == [1, 2]
+    assert server.raft.leader == ""
 
 
 def test_append_entries_after_a_gap_is_rejected_with_the_last_index() -> None:
     server = SingleServer(1, 2)
     assert server.receive(append((4, 2), 2)) == [AppendReply("a", "b", 9, 5, False, 2)]
-    assert (server.raft.leader, server.raft.storage.term) == ("b", 9)
+    assert server.raft.leader == "b"
+    assert server.raft.storage.term == 9
 
 
 def test_append_entries_with_a_conflict_is_rejected_with_the_index_before_that_term() -> None:
@@ -173,7 +175,8 @@ def test_vote_is_kept_for_the_whole_term() -> None:
     for event in (lost_election, deposed, sent_a_snapshot):
         server = SingleServer(1)
         event(server)
-        assert (server.raft.role, server.raft.storage.term) == (RaftState.FOLLOWER, 2)
+        assert server.raft.role == RaftState.FOLLOWER
+        assert server.raft.storage.term == 2
         assert server.receive(vote(2, (9, 9), sender="c"), 2 * LATER_S) == [VoteReply("a", "c", 2, 5, False)]
 
 
@@ -196,12 +199,10 @@ def test_candidate_requests_votes_and_becomes_leader_with_a_majority() -> None:
         assert server.receive(reply) == []
     assert server.raft.role is RaftState.CANDIDATE
     heartbeats = server.receive(VoteReply("c", "a", 3, 2, True), 2.5)
-    assert (server.raft.role, server.raft.leader, server.terms, server.raft.deadline) == (
-        RaftState.LEADER,
-        "a",
-        [1, 2, 3],
-        2.6,
-    )
+    assert server.raft.role == RaftState.LEADER
+    assert server.raft.leader == "a"
+    assert server.terms == [1, 2, 3]
+    assert server.raft.deadline == 2.6
     assert heartbeats == [
         AppendEntries("a", peer, 3, number, 2, 2, (LogEntry(3, None),), 0) for number, peer in enumerate("bc", 3)
     ]
@@ -213,11 +214,14 @@ def test_candidate_votes_for_itself_and_follows_the_leader_of_its_term() -> None
     assert server.receive(vote(2, (9, 9)), LATER_S) == [VoteReply("a", "b", 2, 5, False)]
     assert server.raft.role is RaftState.CANDIDATE
     server.receive(append((1, 1), term=2), LATER_S)
-    assert (server.raft.role, server.raft.leader, server.raft.storage.term) == (RaftState.FOLLOWER, "b", 2)
+    assert server.raft.role == RaftState.FOLLOWER
+    assert server.raft.leader == "b"
+    assert server.raft.storage.term == 2
 
 
 def test_configuration_is_used_as_soon_as_it_is_in_the_log() -> None:
-    two, four = Configuration(("a", "b")), Configuration(("a", "b", "c", "d"))
+    two = Configuration(("a", "b"))
+    four = Configuration(("a", "b", "c", "d"))
     server = SingleServer(1)
     configurations = []
     for prev, entry in (((1, 1), LogEntry(2, two)), ((1, 1), LogEntry(3, four)), ((1, 1), LogEntry(4, None))):
@@ -239,7 +243,9 @@ def test_leader_steps_down_on_a_newer_term_in_any_reply() -> None:
     ):
         server = leader(1)
         server.receive(answer)
-        assert (server.raft.role, server.raft.storage.term, server.raft.leader) == (RaftState.FOLLOWER, 7, "")
+        assert server.raft.role == RaftState.FOLLOWER
+        assert server.raft.storage.term == 7
+        assert server.raft.leader == ""
         assert server.raft.storage.voted_for == ""
 
 
@@ -247,11 +253,13 @@ def test_leader_commits_with_a_majority_and_moves_next_index_back_after_a_reject
     server = leader(1, 1, 1)
     (again,) = server.receive(AppendReply("b", "a", 2, 9, False, 1))
     assert isinstance(again, AppendEntries)
-    assert (again.prev_index, [entry.term for entry in again.entries]) == (1, [1, 1, 2])
+    assert again.prev_index == 1
+    assert [entry.term for entry in again.entries] == [1, 1, 2]
     assert server.receive(AppendReply("b", "a", 2, 9, True, 3)) == []
     assert server.raft.commit_index == 0  # entries of an older term are not counted (section 5.4.2)
     server.receive(AppendReply("b", "a", 2, 9, True, 4))
-    assert (server.raft.commit_index, server.raft.last_applied) == (4, 4)
+    assert server.raft.commit_index == 4
+    assert server.raft.last_applied == 4
     assert server.environment.calls[-1] == ("committed", server.raft.storage.log.entries)
 
 
@@ -264,7 +272,8 @@ def test_snapshot_reply_raises_the_match_index() -> None:
     assert raft.leader_state is not None
     raft.leader_state.progress["b"].next_snapshot_s = LATER_S
     server.receive(SnapshotReply("b", "a", 2, 9, 3), 1.0)
-    assert (raft.commit_index, raft.leader_state.progress["b"].next_index) == (3, 4)
+    assert raft.commit_index == 3
+    assert raft.leader_state.progress["b"].next_index == 4
     assert raft.leader_state.progress["b"].next_snapshot_s == raft.leader_state.progress["b"].last_contact_s == 1.0
 
 
@@ -284,7 +293,8 @@ def test_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:
     server.receive(SnapshotReply("b", "a", 4, 9, 5), 1.5)
     to_b, _ = server.tick(1.5)
     assert isinstance(to_b, AppendEntries)
-    assert (to_b.prev_index, to_b.entries) == (5, (LogEntry(4, None),))
+    assert to_b.prev_index == 5
+    assert to_b.entries == (LogEntry(4, None),)
 
 
 def test_follower_far_behind_gets_entries_without_waiting_for_heartbeats() -> None:
@@ -305,7 +315,8 @@ def test_leader_steps_down_without_quorum() -> None:
         server.tick(1.5)
         server.receive(AppendReply("b", "a", 2, 9, True, 2), last_reply_s)
         server.tick(3.1)
-        assert (server.raft.role, server.raft.storage.term) == (role, 2)
+        assert server.raft.role == role
+        assert server.raft.storage.term == 2
 
 
 def test_requests_are_accepted_only_by_a_leader_without_a_pending_transfer() -> None:
@@ -357,7 +368,9 @@ def test_installed_snapshot_replaces_uncommitted_entries_and_an_older_one_is_ign
     sent = RaftSnapshot(5, 4, Configuration(("a", "b")), values, 40)
     assert server.receive(InstallSnapshot("b", "a", 9, 5, sent)) == [SnapshotReply("a", "b", 9, 5, 5)]
     raft = server.raft
-    assert (raft.commit_index, raft.last_applied, raft.machine.values) == (5, 5, values)
+    assert raft.commit_index == 5
+    assert raft.last_applied == 5
+    assert raft.machine.values == values
     assert raft.configuration.voters == ("a", "b")
     assert ("snapshot_installed", sent) in server.environment.calls
     call_count = len(server.environment.calls)
@@ -367,7 +380,8 @@ def test_installed_snapshot_replaces_uncommitted_entries_and_an_older_one_is_ign
     assert server.receive(InstallSnapshot("b", "a", 8, 7, RaftSnapshot(9, 8, THREE, {}, 0))) == [
         SnapshotReply("a", "b", 9, 7, 5)
     ]
-    assert (raft.storage.snapshot, len(server.environment.calls)) == (sent, call_count)
+    assert raft.storage.snapshot == sent
+    assert len(server.environment.calls) == call_count
 
 
 def test_snapshot_has_the_state_at_its_start_and_only_one_is_written_at_a_time() -> None:
@@ -381,7 +395,10 @@ def test_snapshot_has_the_state_at_its_start_and_only_one_is_written_at_a_time()
     assert server.raft.finish_snapshot()
     assert server.raft.storage.log.base_index == 0  # the trailing entries stay in the log
     taken = server.raft.storage.snapshot
-    assert (taken.index, taken.term, sorted(taken.values), taken.size_bytes) == (2, 1, [1, 2], 2)
+    assert taken.index == 2
+    assert taken.term == 1
+    assert sorted(taken.values) == [1, 2]
+    assert taken.size_bytes == 2
     assert server.raft.start_snapshot()
 
 
@@ -426,11 +443,13 @@ def test_leader_that_removes_itself_steps_down_after_the_commit() -> None:
     server = leader(1)
     server.receive(AppendReply("b", "a", 2, 9, True, 2))
     server.raft.change_membership(voter="a", is_add=False, now=0.0)
-    assert (server.raft.configuration.voters, server.raft.role) == (("b", "c"), RaftState.LEADER)
+    assert server.raft.configuration.voters == ("b", "c")
+    assert server.raft.role == RaftState.LEADER
     server.receive(AppendReply("b", "a", 2, 9, True, 3))
     assert server.raft.role is RaftState.LEADER
     server.receive(AppendReply("c", "a", 2, 9, True, 3))
-    assert (server.raft.role, server.raft.commit_index) == (RaftState.FOLLOWER, 3)
+    assert server.raft.role == RaftState.FOLLOWER
+    assert server.raft.commit_index == 3
     assert server.tick(LATER_S) == []
 
 
@@ -459,6 +478,7 @@ def test_removed_server_can_campaign_until_its_removal_is_committed() -> None:
 def test_last_voter_cannot_be_removed() -> None:
     server = SingleServer(1, configuration=Configuration(("a",)))
     server.tick(0.0)
-    assert (server.raft.role, server.raft.commit_index) == (RaftState.LEADER, 2)
+    assert server.raft.role == RaftState.LEADER
+    assert server.raft.commit_index == 2
     assert not server.raft.change_membership(voter="a", is_add=False, now=0.0)
     assert server.raft.configuration.voters == ("a",)

@@ -72,7 +72,8 @@ def run_scenario(seed: int, tick_s: float) -> tuple[list[SimulationEvent], list[
 
 @pytest.mark.slow
 def test_same_seed_and_faults_give_identical_events() -> None:
-    first, second = run_scenario(17, 0.5), run_scenario(17, 0.5)
+    first = run_scenario(17, 0.5)
+    second = run_scenario(17, 0.5)
     assert msgspec.json.encode(first) == msgspec.json.encode(second)
     assert msgspec.json.encode(run_scenario(18, 0.5)) != msgspec.json.encode(first)
 
@@ -83,7 +84,8 @@ def test_events_do_not_depend_on_the_step_size() -> None:
 
 
 def test_reading_views_has_no_side_effects() -> None:
-    unread, read = Simulation(seed=6), Simulation(seed=6)
+    unread = Simulation(seed=6)
+    read = Simulation(seed=6)
     events = []
     for _ in range(120):
         events += read.advance(1.0)
@@ -101,7 +103,8 @@ def test_new_simulation_has_a_leader_and_consistent_uptime() -> None:
         assert {view.commit_index for view in views} == {views[0].last_log_index}
         for view in views:
             (session,) = view.uptime.sessions
-            assert (session.start_s, session.end_s) == (0.0, None)
+            assert session.start_s == 0.0
+            assert session.end_s is None
 
 
 def test_only_the_leader_reports_match_and_next_index() -> None:
@@ -163,8 +166,11 @@ def test_restart_keeps_the_log_and_is_recorded_in_the_uptime() -> None:
     (stopped,) = simulation.apply(Stop(leader))
     assert stopped == Stopped(simulation.now_s, leader, "stop")
     stopped_view = simulation.view(leader)
-    assert (stopped_view.is_running, stopped_view.role, stopped_view.leader) == (False, "Follower", "")
-    assert (stopped_view.term, stopped_view.last_log_index) == (before.term, before.last_log_index)
+    assert stopped_view.is_running is False
+    assert stopped_view.role == "Follower"
+    assert stopped_view.leader == ""
+    assert stopped_view.term == before.term
+    assert stopped_view.last_log_index == before.last_log_index
     assert stopped_view.latency == {}
     assert leader in simulation.members()
     simulation.advance(5.0)
@@ -246,7 +252,9 @@ def test_snapshot_duration_depends_on_its_size() -> None:
     assert taken.duration_ms == pytest.approx((taken.at_s - (simulation.now_s - 1.0)) * 1e3)
     assert taken.size_bytes > 200 * 50
     (record,) = simulation.view("node2").snapshots
-    assert (record.index, record.term, record.size_bytes) == (taken.index, taken.term, taken.size_bytes)
+    assert record.index == taken.index
+    assert record.term == taken.term
+    assert record.size_bytes == taken.size_bytes
 
 
 def test_snapshot_is_recorded_even_if_no_entry_is_compacted() -> None:
@@ -307,7 +315,8 @@ INVALID: list[tuple[ClusterFault, str]] = [
 
 @pytest.mark.parametrize(("fault", "field"), INVALID, ids=str)
 def test_invalid_fault_is_rejected_without_side_effects(fault: ClusterFault, field: str) -> None:
-    simulation, untouched = Simulation(seed=1), Simulation(seed=1)
+    simulation = Simulation(seed=1)
+    untouched = Simulation(seed=1)
     with pytest.raises(FaultError) as error:
         simulation.apply(fault)
     assert error.value.field == field

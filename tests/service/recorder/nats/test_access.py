@@ -19,8 +19,10 @@ def secrets(tmp_path: Path) -> Secrets:
 
 async def test_credentials_of_the_service_belong_to_the_user_in_the_address(secrets: Secrets) -> None:
     with_user = await find_access("nats://gateway@10.0.0.1:4222", secrets)
-    assert (with_user.servers, with_user.user) == (("nats://10.0.0.1:4222",), "gateway")
-    assert (with_user.password, with_user.token) == ("correct horse", "")
+    assert with_user.servers == ("nats://10.0.0.1:4222",)
+    assert with_user.user == "gateway"
+    assert with_user.password == "correct horse"
+    assert with_user.token == ""
     assert (await find_access("10.0.0.1:4222", secrets)).token == "battery staple"
 
 

@@ -27,4 +27,5 @@ def test_recorder_with_a_deleted_or_damaged_key_is_not_relied_on(data: bytes) ->
     peers.renew("a", ALIVE, 0)
     peers.changed.clear()
     peers.renew("a", data, 1)
-    assert (peers.live, peers.changed) == ({}, {"orders"})
+    assert peers.live == {}
+    assert peers.changed == {"orders"}

@@ -29,7 +29,9 @@ CONFIG = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:2379"),), Cred
 @pytest.fixture(scope="module")
 def watched() -> list[tuple[ClusterState, Overview]]:
     """Return what a watcher knows during an outage, and after it."""
-    state, events, moments = ClusterState(), list[Event](), []
+    state = ClusterState()
+    events = list[Event]()
+    moments = []
     for observation in read_run(RECORDINGS / f"power-off-two{SUFFIX}").product:
         state, new = fold(state, observation)
         events += new

@@ -20,7 +20,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     elected = find_elections(facts.state, facts.now_ns - _RECENT_NS)
     earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
     if earlier:
-        old, new = earlier[-1].leader, elected[-1].leader
+        old = earlier[-1].leader
+        new = elected[-1].leader
         detail = (
             f"leadership moved from {old} to {new}" if old != new else f"the {facts.state.noun}s elected {new} again"
         )

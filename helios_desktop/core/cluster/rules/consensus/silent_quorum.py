@@ -24,12 +24,15 @@ _IDLE_NS: Final = 12 * NS
 def _find(facts: Facts) -> Iterator[Finding]:
     if not facts.writes.is_probably_stopped:
         return
-    evidence, since_ns = facts.evidence, facts.outage_since_ns or facts.now_ns
+    evidence = facts.evidence
+    since_ns = facts.outage_since_ns or facts.now_ns
     silent = sorted_names(node for node in evidence.voters if facts.members[node].silence)
     lost = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
-    count, what = len(silent), "are not responding" if silent[1:] else "is not responding"
+    count = len(silent)
+    what = "are not responding" if silent[1:] else "is not responding"
     if count < lost and not evidence.lacks_quorum_without(count):
-        count, what = lost, "take no part"
+        count = lost
+        what = "take no part"
     is_observed = was_busy_at(evidence, since_ns) or evidence.valid.keys() <= facts.writes.blocked.keys()
     is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
     text = f"Writes are probably stopped: a quorum needs {evidence.quorum} {facts.state.noun}s."

@@ -15,10 +15,12 @@ from helios_desktop.core.model.health import Finding, Health, Writes
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    evidence, leader = facts.evidence, facts.leadership.leader or ""
+    evidence = facts.evidence
+    leader = facts.leadership.leader or ""
     if not evidence.capabilities.restarts_log or facts.writes.writes is Writes.WORKING:
         return
-    status, earlier = evidence.status(leader), facts.recent(cause="snapshot_stall")
+    status = evidence.status(leader)
+    earlier = facts.recent(cause="snapshot_stall")
     if status is None:
         for fallen in find_regressions(facts, lambda _node: earlier):
             text = f"The commit index of {fallen.nodes[0]} fell below {fallen.detail}."

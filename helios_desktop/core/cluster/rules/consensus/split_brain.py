@@ -44,7 +44,8 @@ def _voters(report: MemberReport) -> set[str]:
 
 def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
     """Return whether a majority of a leader's own list has followed it since then. A cut-off leader has none."""
-    report, contacts = facts.evidence.valid[leader].report, facts.evidence.contacts(leader)
+    report = facts.evidence.valid[leader].report
+    contacts = facts.evidence.contacts(leader)
     commits = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
     following = {leader} | {
         node

@@ -12,7 +12,8 @@ from helios_protocol.names import sorted_names
 def _find(facts: Facts) -> Iterator[Finding]:
     verdict = facts.writes
     if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
-        leader, blocked = facts.leadership.leader or "", verdict.blocked
+        leader = facts.leadership.leader or ""
+        blocked = verdict.blocked
         node = leader if leader in blocked else min(blocked, default="")
         alike = sorted_names(
             other for other, why in blocked.items() if why == blocked[node] and node not in (other, leader)

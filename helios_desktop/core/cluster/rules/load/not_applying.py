@@ -16,7 +16,8 @@ _STUCK_NS: Final = 9 * NS // 2
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid.items():
-        report, status = observer.report, facts.evidence.status(node)
+        report = observer.report
+        status = facts.evidence.status(node)
         if status is None or not status.unapplied or not report.statuses:
             continue
         stuck = unchanged(report, lambda status: (status.applied_index, status.unapplied > 0))

@@ -16,7 +16,8 @@ CAUGHT_UP_NS: Final = 60 * NS
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid.items():
-        role, known = observer.report.role, facts.state.nodes.get(node)
+        role = observer.report.role
+        known = facts.state.nodes.get(node)
         if role is None or role.value is not Role.LEARNER or facts.now_ns - role.at_ns < CAUGHT_UP_NS:
             continue
         has_caught_up = known is not None and known.lag is not None and known.lag <= IN_FLIGHT_LAG

@@ -45,7 +45,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     clues += local_clues(facts, "membership_change", "")
     for node in sorted({change.node for change in recent} & facts.evidence.valid.keys()):
         if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
-            shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
+            shown = f"{node} gets the data as a snapshot."
+            report = facts.evidence.valid[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
     lingers_ns = 0 if waiting else facts.now_ns - max(change.at_ns for change in recent)
     yield Finding(

@@ -15,7 +15,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if observer.other_cluster is not None
     }
     if others:
-        names, first = members_text(list(others)), next(iter(others.values()))
+        names = members_text(list(others))
+        first = next(iter(others.values()))
         yield Finding(
             text=f"These addresses belong to a different cluster from the others, and are ignored: {names}.",
             evidence=first.observation,

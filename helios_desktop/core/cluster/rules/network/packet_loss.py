@@ -21,7 +21,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
-    bad, is_good = {}, {}
+    bad = {}
+    is_good = {}
     for peer, intervals in find_intervals(facts.evidence, leader, facts.members).items():
         is_good[peer] = len(intervals) > 1 and not failed_share(intervals)
         if lossy := lossy_intervals(intervals):

@@ -15,7 +15,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         text = f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
         is_lossy = dropouts_ns(facts, member.id) or facts.recent(member.id, "packet_loss", CALM_NS)
         # If only its commit index shows the loss, its disk may hang instead.
-        leader, evidence = facts.leadership.leader, facts.evidence
+        leader = facts.leadership.leader
+        evidence = facts.evidence
         is_following = not evidence.has_peer_reports and leader is not None and evidence.leader_of(member.id) == leader
         yield loss(member, text, is_probable=bool(is_lossy) or is_following)
     yield from in_hindsight(facts, "partitioned")

@@ -36,10 +36,12 @@ def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     leader = facts.leadership.leader or ""
-    links, bad = find_intervals(facts.evidence, leader, facts.members), {}
+    links = find_intervals(facts.evidence, leader, facts.members)
+    bad = {}
     for peer, intervals in links.items():
         if slow := slow_intervals(intervals):
-            ms, report = median(interval.typical_ms for interval in slow), facts.evidence.contacts(leader)[peer]
+            ms = median(interval.typical_ms for interval in slow)
+            report = facts.evidence.contacts(leader)[peer]
             since_ns = max(slow[0].since_ns - slow[0].delay_ns, intervals[0].since_ns)
             bad[peer] = replace(slow_link(leader, peer, ms, report.observation, since_ns), lingers_ns=slow[-1].delay_ns)
     # A link that is just below the limit does not clear the leader.

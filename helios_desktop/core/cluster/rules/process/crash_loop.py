@@ -34,7 +34,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         restarts = series[node]
         if len(restarts) < needed:
             continue
-        first, last = restarts[0], restarts[-1]
+        first = restarts[0]
+        last = restarts[-1]
         interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
         enough_until_ns = restarts[-needed].at_ns + CRASH_LOOP_NS
         lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS, enough_until_ns - last.at_ns)

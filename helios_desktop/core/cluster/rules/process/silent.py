@@ -20,14 +20,18 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
         if (silence := member.silence) is None:
             continue
-        node, kind = member.id, "silent"
+        node = member.id
+        kind = "silent"
         if silence.error:
-            kind, detail = "silent:without_status", _WITHOUT_STATUS
+            kind = "silent:without_status"
+            detail = _WITHOUT_STATUS
             shown = f"The gateway of {node} sent an error in place of the status."
         elif silence.is_refused:
-            detail, shown = _REFUSED, f"Connection to {node} refused."
+            detail = _REFUSED
+            shown = f"Connection to {node} refused."
         else:
-            detail, shown = _UNANSWERED, f"Connection to {node} failed."
+            detail = _UNANSWERED
+            shown = f"Connection to {node} failed."
         found = loss(member, f"{node} is not responding. {detail}.")
         failure = [Clue(kind=kind, node=node, text=shown, message=found.evidence)] if found.evidence else []
         yield replace(found, detail=detail, clues=(*failure, Clue(kind=LOST_CLUE, node=node)))

@@ -37,7 +37,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         )
         return
     for member in lost_members(facts):
-        node, observer = member.id, observers.get(member.id)
+        node = member.id
+        observer = observers.get(member.id)
         if observer is None or (member.silence and not observer.capabilities.is_own_process):
             continue  # only its gateway may be down
         if observer.report.stopped is not None:

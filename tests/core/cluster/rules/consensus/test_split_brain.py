@@ -8,7 +8,8 @@ def test_two_leaders_of_one_term() -> None:
     cluster = PolledCluster()
     cluster.change("c", leader="c")
     cluster.run(3)
-    assert (cluster.state.health.level, cluster.found[0]) == (Health.CRITICAL, ("split_brain", "ac"))
+    assert cluster.state.health.level == Health.CRITICAL
+    assert cluster.found[0] == ("split_brain", "ac")
 
 
 def test_forced_cluster_beside_the_old_one_is_a_split_brain_and_not_different_data() -> None:

@@ -16,8 +16,11 @@ def test_address_of_another_cluster_is_ignored_and_named() -> None:
     cluster.respond("x", STATUS, {"took_ms": 1, "response": {"header": header, "leader": "3", "raftTerm": "9"}})
     cluster.run(3)
     health = cluster.state.health
-    assert (list(health.members), health.leader, health.term) == (["a", "b"], "a", 2)
-    assert (health.level, health.headline) == (Health.DEGRADED, "Another cluster responds at x:1")
+    assert list(health.members) == ["a", "b"]
+    assert health.leader == "a"
+    assert health.term == 2
+    assert health.level == Health.DEGRADED
+    assert health.headline == "Another cluster responds at x:1"
     assert cluster.findings == [("other_cluster", "", False)]
 
 
