@@ -165,8 +165,7 @@ async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: Ma
     press(past, "Ctrl+Shift+A")
     assert past.view.is_covered
     press(past, "Ctrl+Shift+A")
-    assert past.view.is_covered is False
-    assert past.view.now_ns == fake.now_ns - 30 * NS
+    assert (past.view.is_covered, past.view.now_ns) == (False, fake.now_ns - 30 * NS)
 
 
 @pytest.mark.slow

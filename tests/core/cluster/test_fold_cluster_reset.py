@@ -23,8 +23,7 @@ def test_cluster_reset_starts_with_the_new_term() -> None:
     events = driver.status("node1", "Follower", 1, 0, leader="", members=("node1", "node2"))
     assert types(events) == ["state_change", "cluster_reset", "leader_lost"]
     assert summary(events[-2]).endswith("the term fell from 7 to 1, and the commit index from 5000 to 0")
-    assert driver.state.term == 1
-    assert driver.state.health.leader is None
+    assert (driver.state.term, driver.state.health.leader) == (1, None)
     assert list(driver.state.nodes) == ["node1", "node2"]
     assert driver.commit_index == 0
     assert driver.state.health.leader_since_ns is None

@@ -145,8 +145,7 @@ def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
     assert [graph.sample_of(shown.line, is_peak=True) for shown in graph.lines] == [(130, 9), (100, 7)]
     assert [graph.sample_of(shown.line, is_peak=False) for shown in graph.lines] == [(160, 2), None]
     graph.update(data(SPIKE, focus_s=(125, 135), unusual=[(125, 140)]))
-    assert [row.usual for row in graph.legend_rows(None)] == [1]
-    assert graph.reading.point == (130, 9)
+    assert ([row.usual for row in graph.legend_rows(None)], graph.reading.point) == ([1], (130, 9))
     assert len(drawn(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
 
 

@@ -251,11 +251,11 @@ def _message_validator(seen: Seen, kind: str) -> Draft7Validator:
 def _places(part: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the container and key of every value in a message."""
     if isinstance(part, dict):
-        inner = part.items()
+        inner = list(part.items())
     elif isinstance(part, list):
-        inner = enumerate(part)
+        inner = list(enumerate(part))
     else:
-        inner = ()
+        return
     for key, value in inner:
         yield part, key
         yield from _places(value)

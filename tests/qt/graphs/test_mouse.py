@@ -107,8 +107,7 @@ def test_drag_is_shaded_while_it_lasts_and_ends_at_the_edge(panel: GraphsPanel) 
     QTest.mousePress(window, user.LEFT, pos=place(panel, START_S + 20))
     user.point(panel, outside)
     assert shade.isVisible() is True
-    assert shade.brush.color() == panel.view.theme.accent
-    assert panel.range.selected is None
+    assert (shade.brush.color(), panel.range.selected) == (panel.view.theme.accent, None)
     QTest.mouseRelease(window, user.LEFT, pos=outside)
     assert [at_s - START_S for at_s in panel.range.selected or ()] == pytest.approx([-20, 20], abs=0.3)
     assert shade.isVisible() is False
@@ -127,7 +126,7 @@ def test_lines_mark_the_samples_at_the_pointer_and_at_the_click(panel: GraphsPan
     user.click(panel, place(panel, START_S + 10.1))
     user.point(panel, place(panel, START_S + 20.1))
     assert lines() == {10: theme.accent, 20: theme.text_tertiary}
-    assert pointed[-1] == (START_S + 20) * NS
+    assert pointed.pop() == (START_S + 20) * NS
     QTest.keyClick(panel, Qt.Key.Key_Right)
     assert list(lines().values()) == [theme.accent]
     assert pointed[-1] is None

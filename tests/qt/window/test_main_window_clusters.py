@@ -17,8 +17,7 @@ async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: M
     panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))
     panels.charts.range.select(live.now_s - 10, live.now_s)
     show(watching.view, live.monitor)
-    assert watching.view.node == "node2"
-    assert panels.timeline.header.filter.nodes == frozenset({"node2"})
+    assert (watching.view.node, panels.timeline.header.filter.nodes) == ("node2", frozenset({"node2"}))
     show(watching.view, other.monitor)
     assert watching.view.node is None
     assert panels.side.isHidden() is True

@@ -209,8 +209,7 @@ def test_a_new_token_ends_a_rest_refusal() -> None:
     assert driver.last.cause is Cause.REST_REFUSED
     assert isinstance(renewal, Refresh)
     driver.give(TokenReceived(renewal.number, LoginAnswer("fresh")))
-    assert driver.last.phase == Phase.LIVE
-    assert driver.last.cause == Cause.NONE
+    assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
 
 
 def test_retry_after_is_respected_by_the_next_rest_request() -> None:

@@ -123,8 +123,7 @@ def test_changed_subscription_drops_the_resume_cursor() -> None:
 def test_expired_session_is_renewed_by_login_and_resumed() -> None:
     driver = live()
     wanted = end(driver, Cause.LOGIN_EXPIRED, PLACE)
-    assert driver.last.phase == Phase.AUTHENTICATING
-    assert driver.last.detail == "said so"
+    assert (driver.last.phase, driver.last.detail) == (Phase.AUTHENTICATING, "said so")
     assert log_in(driver, wanted) == [OpenSocket(2, "another", PLACE)]
     assert driver.last.phase is Phase.CONNECTING
     driver.open()

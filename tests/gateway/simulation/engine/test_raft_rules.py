@@ -199,8 +199,7 @@ def test_candidate_requests_votes_and_becomes_leader_with_a_majority() -> None:
         assert server.receive(reply) == []
     assert server.raft.role is RaftState.CANDIDATE
     heartbeats = server.receive(VoteReply("c", "a", 3, 2, True), 2.5)
-    assert server.raft.role == RaftState.LEADER
-    assert server.raft.leader == "a"
+    assert (server.raft.role, server.raft.leader) == (RaftState.LEADER, "a")
     assert server.terms == [1, 2, 3]
     assert server.raft.deadline == 2.6
     assert heartbeats == [
@@ -214,8 +213,7 @@ def test_candidate_votes_for_itself_and_follows_the_leader_of_its_term() -> None
     assert server.receive(vote(2, (9, 9)), LATER_S) == [VoteReply("a", "b", 2, 5, False)]
     assert server.raft.role is RaftState.CANDIDATE
     server.receive(append((1, 1), term=2), LATER_S)
-    assert server.raft.role == RaftState.FOLLOWER
-    assert server.raft.leader == "b"
+    assert (server.raft.role, server.raft.leader) == (RaftState.FOLLOWER, "b")
     assert server.raft.storage.term == 2
 
 
@@ -448,8 +446,7 @@ def test_leader_that_removes_itself_steps_down_after_the_commit() -> None:
     server.receive(AppendReply("b", "a", 2, 9, True, 3))
     assert server.raft.role is RaftState.LEADER
     server.receive(AppendReply("c", "a", 2, 9, True, 3))
-    assert server.raft.role == RaftState.FOLLOWER
-    assert server.raft.commit_index == 3
+    assert (server.raft.role, server.raft.commit_index) == (RaftState.FOLLOWER, 3)
     assert server.tick(LATER_S) == []
 
 
