@@ -26,6 +26,7 @@ def _run() -> int:
         with suppress(OSError):  # the full program below reports it
             os.write(sys.stdout.fileno(), f"{version_line()}\n".encode())
             return 0
+
     try:
         from helios_desktop.core.system.process import tune  # noqa: PLC0415 - not needed for --version
         from helios_system.root import use_own_folders  # noqa: PLC0415 - not needed for --version

@@ -197,6 +197,7 @@ async def connect(
         jump_host=jump_host,
         allows_plain_text=allows_plain_text,
     )
+
     given = {"HELIOS_PASSWORD": password, "HELIOS_TOKEN": token}
     environment = {name: secret for name, secret in given.items() if secret}
     try:
@@ -207,6 +208,7 @@ async def connect(
         raise ConnectError(f"The login at {source} is incomplete: pass username and password, or a token.") from None
     except ResolveError as error:
         raise ConnectError(str(error)) from None
+
     monitor = Monitor(config, now_ns=make_clock(), wall_ns=time.time_ns, folder=journal_folder())
     async with in_background(monitor.run(), "monitor") as running:
         await _wait_until_connected(monitor)

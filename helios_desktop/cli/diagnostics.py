@@ -60,9 +60,11 @@ def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[D
     checks: dict[DiagnosticStep, Callable[[], Verdict]] = {
         DiagnosticStep.VERSIONS: _check_versions,
         DiagnosticStep.QT: _check_qt,
-        **({} if source is None else {DiagnosticStep.SSH: source.check_ssh}),
-        DiagnosticStep.SETTINGS: lambda: _check_settings(settings, saved_clusters),
     }
+    if source is not None:
+        checks[DiagnosticStep.SSH] = source.check_ssh
+    checks[DiagnosticStep.SETTINGS] = lambda: _check_settings(settings, saved_clusters)
+
     for step, check in checks.items():
         started = time.perf_counter()
         verdict = check()

@@ -30,7 +30,7 @@ MEANINGS: Final = {
     ExitCode.INTERRUPTED: "Ctrl-C",
     ExitCode.TERMINATED: "SIGTERM or SIGHUP",
 }
-"""For `--help`, the man pages and docs/reference/commands.md."""
+"""These texts appear in `--help`, the man pages and docs/reference/commands.md."""
 
 
 class CommandError(Exception):

@@ -52,7 +52,8 @@ def recording_argument(callback: Callback) -> Callback:
 
     @wraps(callback)
     async def with_recording(files: Sequence[str], **values: Any) -> Any:
-        history = None if files[1:] or os.path.exists(files[0]) else history_of(files[0])  # noqa: PTH110, ASYNC240 - one stat; Path.exists raises on a long name
+        may_be_cluster = len(files) == 1 and not os.path.exists(files[0])  # noqa: PTH110, ASYNC240 - one stat; Path.exists raises on a long name
+        history = history_of(files[0]) if may_be_cluster else None
         recording, logs = sort_files(files if history is None else [history])
         if recording is not None:
             return await callback(recording=recording, **values)

@@ -28,6 +28,7 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     key = histories.parse_key(*_addresses_and_id(name))
     listed = histories.list_histories(journal_folder())
     history = histories.find_history(listed, key)
+
     # A file that no longer says whose it is can be the one, unless it is older, or the saved cluster has its own.
     is_own = history is not None and key.owner and history.key.owner
     if any(key):
@@ -35,13 +36,19 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
             is_unknown = other.error and not (any(other.key) or is_own or is_set_aside(other.path))
             if is_unknown and (history is None or other.last_ns > history.last_ns):
                 raise CommandError(ExitCode.FAILURE, f"This may be the history of {name}: {other.error}")
+
     if history is not None and history.error:
         raise CommandError(ExitCode.FAILURE, f"The history of {name} cannot be read. {history.error}")
     if history is not None and history.last_ns:
         until = log_time_text(history.last_ns, zone)
         print_message(sys.stderr, f"reading the history of {name}, recorded until {until}")
-    others = (other for other in listed if other.key.matches(key) or (other.error and any(key) and not any(other.key)))
-    for other in (other for other in others if other is not history and other.last_ns):
+
+    for other in listed:
+        if other is history or not other.last_ns:
+            continue
+        may_match = other.error and any(key) and not any(other.key)
+        if not (other.key.matches(key) or may_match):
+            continue
         what = other.error or f"another history until {log_time_text(other.last_ns, zone)}, {other.path}"
         print_message(sys.stderr, f"not read: {what}")
     return history.path if history is not None and history.last_ns else None

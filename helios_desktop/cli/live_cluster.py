@@ -230,6 +230,7 @@ class Watch:
                     self._report(f"{observer.name}: {explanation}")
             elif observer.connection.phase in RECEIVING:
                 self._refusals.pop(observer.name, None)
+
         can_change = self._monitor.config.read_credentials is not None
         wanted = [observer.connection for observer in observers if observer.connection.phase is not Phase.CLOSED]
         if wanted and all(
@@ -281,6 +282,7 @@ class EventCounters:
         dropped = sum(observer.traffic.lost for observer in state.observers.values())
         if dropped:
             parts.append(f"{plural(dropped, 'gap')} in the messages")
+
         if state.health.leader is not None:
             parts.append(f"{state.health.leader} is leader in term {state.health.term}")
         elif state.leaderships:
@@ -291,6 +293,7 @@ class EventCounters:
             parts.append(longest.phrase + longest.among(count_interruptions(outages)))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_data_ns)} without data")
+
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]
         # A name with a line end must not create a line of its own.
         return "\n".join(map(escaped_line, lines))

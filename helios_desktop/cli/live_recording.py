@@ -96,6 +96,7 @@ async def record_live(
             raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
         case Opening.RECORDING:
             pass
+
     monitor = cluster.make_monitor(appender)
     progress = _RecordingProgress(appender, cluster.now_ns, err)
     duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
@@ -103,6 +104,7 @@ async def record_live(
     watch = Watch(
         monitor, progress.print_message, on_connected=lambda: progress.print_message(connected), is_patient=is_patient
     )
+
     display = Tasks()  # the recording continues without its progress
     display.start(progress.run(), "progress")
     try:
@@ -112,6 +114,7 @@ async def record_live(
         progress.line.clear()
         lost = await monitor.close_recording()
         remove_lock(path)
+
     if result.error is not None and not watch.has_seen_outage:
         remove(path)
         raise result.error

@@ -61,6 +61,8 @@ def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
 class _Program(SectionedCommand, click.Group):
     """Runs the command that the first argument names. Any other command line is that of the window."""
 
+    # WORKAROUND(click 8.5): a group cannot have an optional argument beside its subcommands.
+    # Remove this dispatch when Click has default commands.
     allow_extra_args = False
     allow_interspersed_args = True
 
@@ -72,6 +74,7 @@ class _Program(SectionedCommand, click.Group):
         command = load_command(args[0]) if is_command else self
         if not extra.get("resilient_parsing"):
             _check_arguments(command, args)
+
         with collected_output():
             if is_command:
                 name = f"{info_name} {args[0]}"
@@ -80,6 +83,7 @@ class _Program(SectionedCommand, click.Group):
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         """Parse the arguments of the window. If that fails, suggest the command that the user may mean."""
+        # Click empties the list while it parses.
         first = args[0] if args else ""
         misplaced = next((word for word in args if word in self.commands), "")
         try:
@@ -100,6 +104,7 @@ class _Program(SectionedCommand, click.Group):
         # Recordings and exports describe a cluster. A chmod after creation would leave them readable for a moment.
         os.umask(0o077)
         reporter = ErrorReporter(lambda message: print_message(sys.stderr, message))
+
         with logging_to(log_path(), ctx.meta[LOG_LEVEL]), reporter.installed():
             _log.info("%s started", ctx.command_path)
             try:
@@ -153,6 +158,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - their rules would delay --help
 
         register_plugins()
+
     with exit_on_signals():
         try:
             code: int = run_program(program, PROGRAM, arguments, obj=take_secrets(os.environ))

@@ -27,6 +27,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
         extent = reader.extent()
     if bounds.is_open:
         return Within()
+
     first_ns = extent.first_ns
     last_ns = extent.last_ns
     if first_ns is None or last_ns is None:
@@ -38,10 +39,12 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
         )
     except InstantError as error:
         raise CommandError(ExitCode.USAGE, str(error)) from None
+
     if until_ns is None and isinstance(bounds.since, BeforeEnd):
         until_ns = last_ns + 1  # if the clock was set back, earlier events can have later times
     if since_ns is not None and until_ns is not None and since_ns >= until_ns:
         raise CommandError(ExitCode.USAGE, "--until must be later than --since.")
+
     begin_ns = first_ns if since_ns is None else since_ns
     end_ns = last_ns + 1 if until_ns is None else until_ns
     if begin_ns >= end_ns or begin_ns > last_ns or end_ns <= first_ns:

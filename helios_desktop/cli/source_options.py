@@ -26,6 +26,7 @@ from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
+from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.address_parser import is_link
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
@@ -80,8 +81,11 @@ class GivenSource:
         path = history_for_range(self.cluster.name, bounds, zone) if self.cluster.name and for_s is None else None
         if path is None:
             return self, bounds
-        times = (at if at is None or isinstance(at, int) else past_ns(at, zone) for at in (bounds.since, bounds.until))
-        return GivenSource(recording=path), TimeRange(*times)
+
+        def from_now(time: Instant | None) -> int | None:
+            return time if time is None or isinstance(time, int) else past_ns(time, zone)
+
+        return GivenSource(recording=path), TimeRange(from_now(bounds.since), from_now(bounds.until))
 
     def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
         """Raise `click.UsageError` for `--until` with a live cluster, or `--for` with a recording."""
@@ -133,8 +137,9 @@ def _complete(context: click.Context, _argument: click.Parameter, incomplete: st
 
 
 def _check_count(context: click.Context, _argument: click.Parameter, names: tuple[str, ...]) -> tuple[str, ...]:
-    if names[1:] and not context.resilient_parsing and not _is_file(names[0]):
-        raise click.UsageError(f"Got unexpected extra argument{'s' if names[2:] else ''} ({' '.join(names[1:])})")
+    if len(names) > 1 and not context.resilient_parsing and not _is_file(names[0]):
+        noun = "arguments" if len(names) > 2 else "argument"
+        raise click.UsageError(f"Got unexpected extra {noun} ({' '.join(names[1:])})")
     return names
 
 
@@ -194,6 +199,7 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
             names = ()
             connect = endpoint_addresses(endpoints)
+
         access = _pop_fields(values, SourceOptions)
         demo = _pop_fields(values, DemoOptions)
         given = {key: value for key, value in demo.items() if value is not None and value is not False}
@@ -220,6 +226,7 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
             raise click.UsageError("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
         # The options of the demo are allowed without --demo: the window has a button that starts it.
         return GivenSource(access, demo or DemoOptions())
+
     name = name.strip()
     if not name:
         raise click.UsageError("SOURCE is empty: enter a URL or the name of a saved cluster.")
@@ -227,6 +234,7 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
         raise click.UsageError("use either --demo or another source, not both.")
     if demo is not None:
         raise click.UsageError("--nodes, --seed, --speed and --random-faults work only with --demo.")
+
     has_access = access != SourceOptions()
     if is_link(name):
         if has_access:

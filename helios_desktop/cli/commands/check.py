@@ -120,6 +120,7 @@ async def _check_gateways(
                     # Whatever the cause is, the connection worked if only the status is missing.
                     is_connected = result.step is CheckStep.STATUS
                     code = ExitCode.NO_STATUS if is_connected else exit_code_for(result.cause)
+
     if options.compares_data and code is ExitCode.SUCCESS:
         if not options.as_json:
             output.write("Comparing the data of all members. This can take minutes.")

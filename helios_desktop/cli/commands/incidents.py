@@ -142,11 +142,14 @@ async def incidents_of_recording(
     rows, checked, warnings = await run_job(read, "reading", err=err)
     if not rows:
         verdict = "warnings, but no incidents" if warnings else "no incidents"
-        for line in (verdict,) if checked is None else (f"{verdict} {checked.lines[0]}", *checked.lines[1:]):
-            print_message(err, escaped(line))
-    lines = _past_lines(rows, out, as_json=options.as_json, colour=colour)
-    records = [json_text(_warning_record(warning), out) for warning in warnings if options.as_json]
-    write_all(line_stream(out, as_json=options.as_json, colour=colour), [*lines, *records])
+        messages = [verdict] if checked is None else [f"{verdict} {checked.lines[0]}", *checked.lines[1:]]
+        for message in messages:
+            print_message(err, escaped(message))
+
+    lines = list(_past_lines(rows, out, as_json=options.as_json, colour=colour))
+    if options.as_json:
+        lines += [json_text(_warning_record(warning), out) for warning in warnings]
+    write_all(line_stream(out, as_json=options.as_json, colour=colour), lines)
     if warnings and not options.as_json:
         print_message(err, f"{WARNINGS_TITLE}:")
         write_all(err, (f"  {escaped(warning.line(partial(log_time_text, zone=None)))}" for warning in warnings))

@@ -72,6 +72,7 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
         old = move_existing(path)
     except OSError as error:  # as on Windows, while another program reads it
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
+
     try:
         hint = "Choose another file name or folder."
         recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err, is_patient=True)
@@ -84,9 +85,11 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
         if old is None or restore_moved(old, path):
             raise
         raise CommandError(error.code, f"{error} The previous file is now {old}.") from None
+
     if old is not None:
         remove(old)
     print_saved(path, manifest, err)
+
     problems = _missing_data(path, recorded, manifest.gaps)
     if problems:
         raise CommandError(ExitCode.FAILURE, " ".join(problems))

@@ -97,16 +97,19 @@ async def command(
         raise click.UsageError("use either --json or --raw, not both.")
     if notifies and source.recording is not None:
         raise click.UsageError("--notify works only with a live cluster.")
+
+    severities = None
+    if severity is not None:
+        severities = frozenset(level for level in Severity if level >= Severity[severity.upper()])
     # Periodic messages are of the lowest severity, so a higher one leaves them out anyway.
     hides_periodic = not (has_periodic or is_raw) and types is None and severity in (None, "info")
     events = EventFilter(
         types=types,
         hidden_types=PERIODIC_TYPES if hides_periodic else frozenset(),
-        severities=None
-        if severity is None
-        else frozenset(other_severity for other_severity in Severity if other_severity >= Severity[severity.upper()]),
+        severities=severities,
         nodes=node_names,
     )
+
     options = TailOptions(as_json, is_raw, events, for_s, bounds)
     source.check_times(options.bounds, for_s)
     if source.recording is not None:
@@ -180,6 +183,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     blocks = _line_blocks(path, options, out, colour=colour)
     next_block = partial(next, blocks, None)
     is_stopped = partial(bool, stopped)
+
     with caught_signals(stopped.append), closing(blocks):
         try:
             # Each block is read in a thread, so that a signal or a closed pipe stops the command at any time.
@@ -191,6 +195,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
             output.flush()
             if not stopped:  # otherwise the error is only that reading was interrupted
                 raise error if isinstance(error, CommandError) else CommandError(ExitCode.FAILURE, str(error)) from None
+
     result = stopped[0] if stopped else CommandResult(StopReason.FINISHED)
     if result.error is not None:
         raise result.error

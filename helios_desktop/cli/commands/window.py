@@ -42,14 +42,15 @@ WITHOUT_TERMINAL_S: Final = 30.0
 """How long `--or-terminal` runs without a terminal."""
 _SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
 _MAX_SIDE: Final = 16_384
+_DEFAULT_SIZE: Final = (1280, 800)
+_DEFAULT_AFTER_S: Final = 5.0
 
 
 def _size(text: str) -> tuple[int, int]:
     match = _SIZE.fullmatch(text)
-    sides = (0, 0) if match is None else (int(match[1]), int(match[2]))
-    if not all(0 < side <= _MAX_SIDE for side in sides):
+    if match is None or not all(0 < int(side) <= _MAX_SIDE for side in match.groups()):
         raise click.BadParameter(f"“{text}” is not a size like 1280x800.")
-    return sides
+    return int(match[1]), int(match[2])
 
 
 def _print_version(context: click.Context, _option: click.Parameter, is_given: bool) -> None:
@@ -109,35 +110,45 @@ def command(
     if since is not None and not source.cluster.name:
         raise click.UsageError("--since needs an etcd cluster, like ssh://cp1. For a part of a file, use “trim”.")
     source.check_reanalyze(reanalyzes=reanalyzes)
+
     since_ns = None if since is None else time_options.past_ns(since)
     # The other commands print what happens from now on, and need no past.
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
+
     is_offscreen = screenshot is not None
     for_s = WITHOUT_TERMINAL_S if or_terminal else None
     if not is_offscreen and not has_display():
         return _without_display(source, for_s, since_ns)
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
+
     can_use_terminal = source.is_given and not is_offscreen
-    if (or_terminal or getattr(sys, "frozen", False)) and find_spec("PySide6") is None and can_use_terminal:
-        # `make demo` has said why, and the package for servers has no window, even if `ssh -X` gives it a display.
+    # `make demo` has already said why Qt is missing, and the package for servers never has it, even with `ssh -X`.
+    may_lack_qt = or_terminal or getattr(sys, "frozen", False)
+    if can_use_terminal and may_lack_qt and find_spec("PySide6") is None:
         return _show_in_terminal(source, for_s, since_ns)
     if problem := _why_no_window():
         if not can_use_terminal:
             raise CommandError(ExitCode.FAILURE, problem)
         click.echo(f"{PROGRAM}: {problem}", err=True)
         return _show_in_terminal(source, for_s, since_ns)
+
     from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
 
-    start = desktop.StartOptions(
-        OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs, since_ns, reanalyzes),
-        source.resolve,
-        theme,
-        None if screenshot is None else desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)),
+    request = OpenRequest(
+        source=source.cluster,
+        demo=source.demo,
+        recording=source.recording,
+        link=source.link,
+        logs=source.logs,
+        since_ns=since_ns,
+        reanalyzes=reanalyzes,
     )
+    size = size or _DEFAULT_SIZE
+    picture = None if screenshot is None else desktop.Screenshot(screenshot, after_s or _DEFAULT_AFTER_S, size)
     try:
-        return desktop.run(start)
+        return desktop.run(desktop.StartOptions(request, source.resolve, theme, picture))
     except (desktop.StartError, RecordingError) as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
 
@@ -146,7 +157,8 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     """Return the command that is spelled like `word`, or "" if there is none."""
     if word in SOURCES:
         return ""  # `etcd` is spelled like `fetch`
-    return next(iter(difflib.get_close_matches(word, commands, 1)), "")
+    matches = difflib.get_close_matches(word, commands, n=1)
+    return matches[0] if matches else ""
 
 
 def _without_display(source: GivenSource, for_s: float | None, since_ns: int | None) -> Coroutine[Any, Any, int]:
@@ -163,6 +175,7 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: 
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
     if source.recording is not None or source.logs:
         return await _show_files_in_terminal(source)
+
     has_terminal = _has_terminal()
     line = ProgressLine(sys.stderr)
     line.show(f"{PROGRAM}: starting")  # on a busy machine, the imports take seconds
@@ -172,6 +185,7 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: 
     if has_terminal:
         from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
     line.clear()
+
     async with open_cluster(source, since=since_ns) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()

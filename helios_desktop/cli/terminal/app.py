@@ -33,7 +33,8 @@ class Lines(Widget):
 
     def show(self, lines: Sequence[Content]) -> None:
         """Replace the lines."""
-        before, self._lines = self._lines, lines
+        before = self._lines
+        self._lines = lines
         if len(before) != len(lines):
             self.refresh()
         for row, (old, new) in enumerate(zip(before, lines, strict=False)):
@@ -127,7 +128,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         self.exit()
 
     def _handle_exception(self, error: Exception) -> None:
-        # Textual would print a traceback with all local variables, which can include secrets.
+        # WORKAROUND(textual 8.2): it prints a traceback with all local variables, which can include secrets.
+        # Remove this override of a private method when Textual has a public way to prevent that.
         self.error = self.error or error
         self.panic()
 

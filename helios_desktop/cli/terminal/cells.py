@@ -79,8 +79,13 @@ def wrapped(content: Content, width: int, indent: Part = "") -> list[Content]:
     while content.cell_length > room:
         fitting = len(content.truncate(room).plain.rstrip(" "))
         space = content.plain.rfind(" ", 1, fitting + 1)
-        rows.append(content[: space if space > 0 else max(1, fitting)])
-        content = content[space + 1 if space > 0 else max(1, fitting) :]
+        if space > 0:
+            rows.append(content[:space])
+            content = content[space + 1 :]
+        else:
+            end = max(1, fitting)
+            rows.append(content[:end])
+            content = content[end:]
     return [line(" " * start.cell_length if number else start, row) for number, row in enumerate([*rows, content])]
 
 
@@ -102,8 +107,6 @@ def widest(parts: Iterable[Part]) -> int:
 def as_ascii(text: str) -> str:
     """Return a text of the same width that any terminal can show."""
     text = text.translate(_ASCII).replace("\N{NO-BREAK SPACE}", " ")
-    return (
-        text
-        if text.isascii()
-        else "".join(character if character.isascii() else "?" * widest([character]) for character in text)
-    )
+    if text.isascii():
+        return text
+    return "".join(character if character.isascii() else "?" * widest([character]) for character in text)

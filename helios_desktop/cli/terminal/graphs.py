@@ -10,7 +10,7 @@ import numpy.typing as npt
 from textual.content import Content
 
 from helios_desktop.cli.terminal import cells
-from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, MUTED, WARNING, Part, left, line, right
+from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, MUTED, WARNING, left, line, right
 from helios_desktop.cli.terminal.members import name_width
 from helios_desktop.cli.terminal.view_state import ViewState
 from helios_desktop.core.cluster.history.series import Array, Sampled
@@ -25,12 +25,12 @@ from helios_desktop.core.model.member_colours import member_colours
 from helios_protocol.timestamps import NS
 
 FIXED_ROWS: Final = 3
-"""The time axis, the leaders, and the title of the members' graph."""
+"""The time axis, the leaders, and the title of the members' graph each take a row."""
 _VALUE_WIDTH: Final = 10
 _HEADROOM: Final = 4 / 3
-"""Keeps the graphs of the members apart."""
+"""This room above the peak keeps the graphs of the members apart."""
 _MIN_TOP_MS: Final = 10
-"""So that a good latency does not fill its graph."""
+"""The scale reaches at least this far, so that a good latency does not fill its graph."""
 _LOG_RATIO: Final = 20
 """The scale is logarithmic if the peak is this many times the median."""
 _DOTS: Final = ((0, 0x40, 0x44, 0x46, 0x47), (0, 0x80, 0xA0, 0xB0, 0xB8))
@@ -38,7 +38,7 @@ _DOTS: Final = ((0, 0x40, 0x44, 0x46, 0x47), (0, 0x80, 0xA0, 0xB0, 0xB8))
 
 
 class MemberGraph(NamedTuple):
-    """A graph with a series per member, or per statistic if `is_range`. A value above `high` is a warning."""
+    """A graph with a series per member, or per statistic if `is_range`. A value above `threshold` is a warning."""
 
     title: str
     unit: str
@@ -51,13 +51,15 @@ class MemberGraph(NamedTuple):
 
     def names(self, view: ViewState) -> list[str]:
         """Return the names of its rows."""
-        return (
-            list(self.series) if self.is_range else [member.id for member in view.members if member.id in self.series]
-        )
+        if self.is_range:
+            return list(self.series)
+        return [member.id for member in view.members if member.id in self.series]
 
-    def text(self, value: float | None) -> str:
-        """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
-        return amount_text(None) if value is None else self.value_text(value)
+    def value_cell(self, value: float | None, style: str = "") -> Content:
+        """Return a value with its unit, as a warning if it is above the threshold."""
+        if value is None:
+            return right((amount_text(None), style), _VALUE_WIDTH)
+        return right((self.value_text(value), WARNING if value > self.threshold else style), _VALUE_WIDTH)
 
 
 class TimeAxis(NamedTuple):
@@ -87,26 +89,32 @@ class Trace(NamedTuple):
 
 def member_graphs(view: ViewState, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
-    recent = {
-        key: series
-        for key, series in view.series.items()
-        if series.is_lasting or series.last_s >= view.now_ns / NS - range_s
-    }
-    found = []
-    for graph in sorted(source_graphs(recent), key=lambda graph: graph.key != WAL_FSYNC):
-        lines = [drawn for drawn in graph.lines(recent, view.state) if drawn.key in recent]
-        if lines and graph.key != TERM and graph.key != COMMIT_RATE:  # the commits are below every graph
-            series = {
-                named.name: _merged([recent[same.key] for same in lines if same.name == named.name]) for named in lines
-            }
-            is_range = not lines[0].is_member
-            sender = sender_at(senders_of([view.series]), view.now_ns / NS) if lines[0].has_sender else ""
-            title = f"{graph.title} from {sender}" if sender else graph.title
-            states = {drawn.name for drawn in lines if drawn.key.is_state}
-            found.append(
-                MemberGraph(title, graph.quantity.unit, series, graph.threshold, graph.value_text, is_range, states)
+    since_s = view.now_ns / NS - range_s
+    recent = {key: series for key, series in view.series.items() if series.is_lasting or series.last_s >= since_s}
+
+    graphs = []
+    for definition in sorted(source_graphs(recent), key=lambda graph: graph.key != WAL_FSYNC):
+        curves = [curve for curve in definition.lines(recent, view.state) if curve.key in recent]
+        if not curves or definition.key in (TERM, COMMIT_RATE):  # the commits are below every graph
+            continue
+
+        parts_by_name: dict[str, list[Sampled]] = {}
+        for curve in curves:
+            parts_by_name.setdefault(curve.name, []).append(recent[curve.key])
+
+        sender = sender_at(senders_of([view.series]), view.now_ns / NS) if curves[0].has_sender else ""
+        graphs.append(
+            MemberGraph(
+                title=f"{definition.title} from {sender}" if sender else definition.title,
+                unit=definition.quantity.unit,
+                series={name: _merged(parts) for name, parts in parts_by_name.items()},
+                threshold=definition.threshold,
+                value_text=definition.value_text,
+                is_range=not curves[0].is_member,
+                states={curve.name for curve in curves if curve.key.is_state},
             )
-    return found
+        )
+    return graphs
 
 
 def _merged(parts: Sequence[Sampled]) -> Sampled:
@@ -129,11 +137,13 @@ def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False, is_s
     columns = np.full(axis.columns, np.nan)
     if series is None:
         return Trace(columns, None, None)
+
     first = int(np.searchsorted(series.times_s, axis.start_s))
     end = int(np.searchsorted(series.times_s, axis.now_s, side="right"))
     times_s = series.times_s[first:end]
     values = series.values[first:end]
     places = np.minimum((times_s - axis.start_s) // axis.step_s, axis.columns - 1).astype(np.intp)
+
     if is_state:
         columns = values_at(series, axis.start_s + axis.step_s * np.arange(axis.columns))
     elif len(places):
@@ -143,9 +153,12 @@ def trace(series: Sampled | None, axis: TimeAxis, *, is_mean: bool = False, is_s
         columns[: places[-1]] = np.where(is_joined[following], values[following], np.nan)
     filled, begins, counts = np.unique(places, return_index=True, return_counts=True)
     columns[filled] = np.add.reduceat(values, begins) / counts if is_mean else np.maximum.reduceat(values, begins)
-    now = value_at(series, axis.now_s)
-    shown = np.append(values, columns[~np.isnan(columns)])
-    return Trace(columns, None if now is None else now[1], float(shown.max()) if len(shown) else None)
+
+    last_sample = value_at(series, axis.now_s)
+    now = None if last_sample is None else last_sample[1]
+    all_values = np.append(values, columns[~np.isnan(columns)])
+    peak = float(all_values.max()) if len(all_values) else None
+    return Trace(columns, now, peak)
 
 
 def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
@@ -153,71 +166,83 @@ def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, he
     label_width = max(name_width(view, width) + 2, len("Commits")) + 1
     plot_width = width - label_width - 2 * _VALUE_WIDTH
     axis = TimeAxis(view.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
-    names = graph.names(view)
-    shown = names[: height - FIXED_ROWS - 1]
-    rows_each = (height - FIXED_ROWS) // (len(shown) + 1)
-    colours = member_colours([*view.state.nodes, *view.state.role_spans])
-    traces = [trace(graph.series[name], axis, is_state=name in graph.states) for name in shown]
-    scale, is_log = _scale(traces, graph.unit)
     periods = [Period(since_ns=0, until_ns=view.state.now_ns, state=view.state, series=view.series, incidents=())]
     shades = _shades(periods, axis)
-    notes = ["log scale"] if is_log else []
-    if len(shown) < len(names):
-        notes.append(f"{len(shown)} of {len(names)} shown")
+
+    all_names = graph.names(view)
+    names = all_names[: height - FIXED_ROWS - 1]
+    rows_each = (height - FIXED_ROWS) // (len(names) + 1)
+    traces = [trace(graph.series[name], axis, is_state=name in graph.states) for name in names]
+    scale, is_log = _scale(traces, graph.unit)
+    # The series of the leader comes first.
+    rates = next((series for key, series in view.series.items() if key.kind == "commit_rate"), None)
 
     def plot(
-        label: Part, other_trace: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool
+        graph: MemberGraph, curve: Trace, shares: Array, *, label: str, colour: str, is_live: bool
     ) -> list[Content]:
-        now = other_trace.now if is_live else None
-        *above, last = _braille(shares, other_trace.values > of.threshold, colour, rows_each, shades)
-        values = (
-            right((of.text(value), WARNING if (value or 0) > of.threshold else style), _VALUE_WIDTH)
-            for value, style in ((now, ""), (other_trace.peak, FAINT))
-        )
-        return [*(line(" " * label_width, row) for row in above), line(left(label, label_width), last, *values)]
+        *upper_rows, last_row = _braille(shares, curve.values > graph.threshold, colour, rows_each, shades)
+        now = graph.value_cell(curve.now if is_live else None)
+        peak = graph.value_cell(curve.peak, FAINT)
+        indented_rows = [line(" " * label_width, row) for row in upper_rows]
+        return [*indented_rows, line(left((label, colour), label_width), last_row, now, peak)]
 
-    headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("NOW", "PEAK"))
-    # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
-    rates = next((series for key, series in view.series.items() if key.kind == "commit_rate"), None)
-    if view.first_ns is not None:
-        headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("END", "PEAK" if shown or rates else ""))
+    words = ("NOW", "PEAK")
+    if view.is_recording:
+        words = ("END", "PEAK" if names or rates else "")
+    headings = [right((word, FAINT), _VALUE_WIDTH) for word in words]
+    notes = ["log scale"] if is_log else []
+    if len(names) < len(all_names):
+        notes.append(f"{len(names)} of {len(all_names)} shown")
     rows = [
         line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
         line(left(("Leader", MUTED), label_width), _leader_lane(view, periods, axis), _leader_now(view)),
         line((graph.title, MUTED), (f"  {', '.join(notes)}", FAINT)),
     ]
-    lost = {member.id for member in view.members if member.is_lost}
-    for name, traced in zip(shown, traces, strict=True):
+
+    colours = member_colours([*view.state.nodes, *view.state.role_spans])
+    lost_names = {member.id for member in view.members if member.is_lost}
+    for name, curve in zip(names, traces, strict=True):
+        label = f"  {view.name_of(name, label_width - 3)}"
         colour = colours[name].dark if name in colours else MUTED
-        label = f"  {view.name_of(name, label_width - 3)}", colour
-        rows += plot(label, traced, scale(traced.values), colour, graph, is_live=view.is_live and name not in lost)
-    if rates is None and view.first_ns is not None:
-        return rows
-    commits = trace(rates, axis, is_mean=True)
-    shares = commits.values / (commits.peak or 1)
-    return rows + plot(("Commits", MUTED), commits, shares, MUTED, MemberGraph("", "/s", {}), is_live=view.is_live)
+        is_live = view.is_live and name not in lost_names
+        rows += plot(graph, curve, scale(curve.values), label=label, colour=colour, is_live=is_live)
+
+    if rates is not None or not view.is_recording:
+        commits = trace(rates, axis, is_mean=True)  # the highest rate of a column would hide that writes stopped
+        shares = commits.values / (commits.peak or 1)
+        rows += plot(MemberGraph("", "/s", {}), commits, shares, label="Commits", colour=MUTED, is_live=view.is_live)
+    return rows
 
 
 def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array], bool]:
     """Return the function from values to shares of the height, the same for all members, and whether it is a log."""
-    values = np.concatenate([np.empty(0), *(other_trace.values for other_trace in traces)])
+    values = np.concatenate([np.empty(0), *(curve.values for curve in traces)])
     values = values[values > 0]
-    peak = max(float(values.max(initial=0)), 100 if unit == "%" else 0) or 1
-    if unit != "ms" or not len(values) or peak <= _LOG_RATIO * (median := float(np.median(values))):
-        top = peak if unit == "%" else max(_HEADROOM * peak, _MIN_TOP_MS if unit == "ms" else 0)
-        return lambda plotted: plotted / top, False
-    floor = median / 2
-    return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
+    peak = float(values.max()) if len(values) else 1
+
+    if unit == "ms" and len(values):
+        median = float(np.median(values))
+        if peak > _LOG_RATIO * median:
+            floor = median / 2
+            return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
+
+    if unit == "%":
+        top = max(peak, 100)
+    elif unit == "ms":
+        top = max(_HEADROOM * peak, _MIN_TOP_MS)
+    else:
+        top = _HEADROOM * peak
+    return lambda plotted: plotted / top, False
 
 
 def _shades(periods: Sequence[Period], axis: TimeAxis) -> dict[int, tuple[str, str]]:
     """Return the character and the style of each cell that is in a band."""
-    found = bands(periods, round(axis.start_s * NS), periods[-1].until_ns)
-    parts = [(band[:2], ("╱", cells.BORDER)) for band in found if band.outage is None]
-    parts += [(band.proved_ns, ("✕", CRITICAL)) for band in found if band.proved_ns]
+    visible_bands = bands(periods, round(axis.start_s * NS), periods[-1].until_ns)
+    gaps = [((band.since_ns, band.until_ns), ("╱", cells.BORDER)) for band in visible_bands if band.outage is None]
+    outages = [(band.proved_ns, ("✕", CRITICAL)) for band in visible_bands if band.proved_ns]
     return {
         cell: shade
-        for (since_ns, until_ns), shade in parts
+        for (since_ns, until_ns), shade in gaps + outages
         for cell in range(max(0, axis.cell(since_ns)), axis.cell(until_ns) + 1)
     }
 
@@ -228,19 +253,20 @@ def _braille(
     """Return the rows of a graph from the top. Any value has at least one dot, so that only a gap is empty."""
     dots = np.nan_to_num(np.clip(np.rint(shares * 4 * rows), 1, 4 * rows)).astype(np.intp).reshape(-1, 2)
     styles = [WARNING if high else colour for high in is_high[::2] | is_high[1::2]]
-    found = []
+
+    lines = []
     for row in reversed(range(rows)):
         patterns = (_DOTS[0][first] | _DOTS[1][second] for first, second in np.clip(dots - 4 * row, 0, 4).tolist())
-        drawn = (
+        characters = (
             (chr(cells.BRAILLE + pattern), style) if pattern else shades.get(cell, (" ", style))
             for cell, (pattern, style) in enumerate(zip(patterns, styles, strict=True))
         )
-        found.append(_runs(drawn))
-    return found
+        lines.append(_runs(characters))
+    return lines
 
 
-def _runs(drawn: Iterable[tuple[str, str]]) -> Content:
-    runs = groupby(drawn, key=lambda cell: cell[1])
+def _runs(characters: Iterable[tuple[str, str]]) -> Content:
+    runs = groupby(characters, key=lambda cell: cell[1])
     return line(*(("".join(character for character, _style in run), style) for style, run in runs))
 
 
@@ -250,7 +276,8 @@ def _tick_labels(axis: TimeAxis) -> str:
     text = ""
     for at_s, label in time_ticks(axis.start_s, axis.now_s, max(10, cell_s * len(" 00:00:00 ")), None).items():
         start = axis.cell(round(at_s) * NS) - len(label) // 2
-        if len(text) + bool(text) <= start <= width - len(label):
+        first_free = len(text) + 1 if text else 0
+        if first_free <= start <= width - len(label):
             text = text.ljust(start) + label
     return text.ljust(width)
 
@@ -261,18 +288,21 @@ def _leader_lane(view: ViewState, periods: Sequence[Period], axis: TimeAxis) -> 
     lane = [(" ", "")] * width
     intervals = [lead for lead in leader_lane(periods, round(axis.start_s * NS)) if lead.is_known]
     elections_ns = {leadership.since_ns for leadership in view.state.leaderships if leadership.elected_ns is not None}
+
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
     for interval in sorted(intervals, key=lambda interval: interval.leader is None):
         first = max(0, axis.cell(interval.since_ns))
         end = min(width, axis.cell(interval.until_ns) + 1)
-        drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
-        if interval.leader is not None and drawn:
+        symbol = ("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)
+        characters = [symbol] * (end - first)
+        if interval.leader is not None and characters:
             name = f" {view.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
             if axis.cell(interval.since_ns) >= 0 and interval.since_ns in elections_ns:
-                drawn[0] = "┃", ACCENT
-            if len(name) == cells.widest([name]) <= len(drawn) - 3:
-                drawn[2 : len(name) + 2] = [(character, MUTED) for character in name]
-        lane[first : first + len(drawn)] = drawn
+                characters[0] = "┃", ACCENT
+            has_wide_characters = cells.widest([name]) != len(name)
+            if not has_wide_characters and len(name) <= len(characters) - 3:
+                characters[2 : len(name) + 2] = [(character, MUTED) for character in name]
+        lane[first : first + len(characters)] = characters
     return _runs(lane)
 
 

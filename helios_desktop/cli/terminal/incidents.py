@@ -26,7 +26,7 @@ _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
 
 def incident_line(view: ViewState, incident: Incident, width: int) -> Content:
     """Return when an incident began, what happened, and for how long."""
-    is_watched = view.first_ns is None and (view.is_live or view.health.level is not Health.UNKNOWN)
+    is_watched = not view.is_recording and (view.is_live or view.health.level is not Health.UNKNOWN)
     row = incident_row(incident, view.now_ns, is_open=is_watched and incident in view.state.open_incidents)
     colour = _COLOURS.get(row.severity, MUTED) if row.is_open else FAINT
     text = view.names.shorten(row.sentence), BOLD if row.is_open else ""
@@ -74,9 +74,10 @@ def why_rows(view: ViewState, incident: Incident | None, width: int) -> list[Con
             *_section("Evidence", (statement(text, indent="- ") for text in reasons)),
             *_section("What to do", advice(cluster_steps(view.state, lambda at_ns: time_text(at_ns, None)))),
         ]
+
     elections = [row for row in view.rows if row.is_election]
-    if view.first_ns is None:
-        description = describe_incident(incident, view.state, None, None, elections)
+    if not view.is_recording:
+        description = describe_incident(incident, view.state, zone=None, elections=elections)
     else:
         final = ((row.incident, row.last_ns) for row in final_rows(view.state) if row.incident.key == incident.key)
         ended, last_ns = next(final, (incident, None))
@@ -87,16 +88,19 @@ def why_rows(view: ViewState, incident: Incident | None, width: int) -> list[Con
             last_ns=last_ns,
             elections=elections,
         )
+
     marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in description.marks)
-    return [
+    rows = [
         *wrapped(line((view.names.shorten(description.title), BOLD), (f" {description.duration}", MUTED)), width),
         *wrapped(line((description.period, MUTED)), width),
         *_section("Impact on writes", [statement(*description.impact)] if description.impact.what else []),
         *_section("What to do", advice(description.steps)),
         *_section("What happened", marks),
         *_section("Evidence", map(evidence, description.evidence)),
-        *([line(), *statement(description.why)] if description.why else []),
     ]
+    if description.why:
+        rows += [line(), *statement(description.why)]
+    return rows
 
 
 def _section(heading: str, items: Iterable[list[Content]]) -> list[Content]:
@@ -113,7 +117,9 @@ def _command_rows(command: str, width: int) -> list[Content]:
         if texts and len(f"    {texts[-1]} {word} \\") <= width:
             texts[-1] += f" {word}"
         else:
-            texts = [*texts[:-1], *(f"{last} \\" for last in texts[-1:]), word]
+            texts.append(word)
+    texts[:-1] = [f"{text} \\" for text in texts[:-1]]
+
     # A backslash does not continue a comment.
     comment = [f"# {text}" for text in textwrap.wrap(" ".join(words[end + 1 :]), max(1, width - 6))]
     return [row for text in (*comment, *texts) for row in wrapped(line(text), width, "    ")]

@@ -31,6 +31,7 @@ WIDE: Final = 110
 FRESH_NS: Final = 20 * NS
 """A measurement is current for this long: the slowest source reports one every 15 s."""
 _BAR_WIDTH: Final = 16
+_ROLE_WIDTH: Final = 11
 _MAX_GAP: Final = 5
 _SYMBOLS: Final = {Role.LEADER: "★", Role.CANDIDATE: "▲", Role.UNKNOWN: "?"}
 
@@ -49,7 +50,7 @@ def _measured(key: str, figures: _Figures) -> tuple[float | None, bool]:
     if graph is None or not figures.report.measurements:
         return None, False
     value = graph.value(figures.report)
-    return value, (value or 0) > graph.threshold
+    return value, value is not None and value > graph.threshold
 
 
 def _fsync(figures: _Figures) -> Part:
@@ -81,34 +82,42 @@ def _quota_bar(figures: _Figures) -> Part:
 
 def _uptime(figures: _Figures) -> Part:
     started = figures.report.started_ns
-    return (
-        UNKNOWN
-        if started is None or figures.node.uptime_ns is None or figures.node.is_stale
-        else rough_age_text(figures.now_ns - started.value)
-    )
+    if started is None or figures.node.uptime_ns is None or figures.node.is_stale:
+        return UNKNOWN
+    return rough_age_text(figures.now_ns - started.value)
 
 
 def _snapshot(figures: _Figures) -> Part:
-    return count_text((figures.node.snapshot and figures.node.snapshot.value.index) or None)
+    snapshot = figures.node.snapshot
+    if snapshot is None or not snapshot.value.index:
+        return UNKNOWN
+    return count_text(snapshot.value.index)
 
 
 def _version(figures: _Figures) -> Part:
-    return (figures.report.status and figures.report.status.value.version[:12]) or UNKNOWN, MUTED
+    status = figures.report.status
+    version = "" if status is None else status.value.version[:12]
+    return version or UNKNOWN, MUTED
 
 
-_COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
-    ("TERM", lambda figures: count_text(figures.node.term), False),
-    ("LAG", lambda figures: count_text(figures.node.lag), True),
-    ("APPLIED", lambda figures: count_text(figures.node.last_applied), False),
-    ("FSYNC P99", _fsync, True),
-    ("LATENCY P99", _latency, True),
-    ("QUOTA", _quota_bar, False),
-    ("DATABASE", _database, True),
-    ("UPTIME", _uptime, True),
-    ("SNAPSHOT", _snapshot, True),
-    ("VERSION", _version, False),
+class _Column(NamedTuple):
+    heading: str
+    value: Callable[[_Figures], Part]
+    min_table_width: int = 0
+
+
+_COLUMNS: Final = (
+    _Column("TERM", lambda figures: count_text(figures.node.term), WIDE),
+    _Column("LAG", lambda figures: count_text(figures.node.lag)),
+    _Column("APPLIED", lambda figures: count_text(figures.node.last_applied), WIDE),
+    _Column("FSYNC P99", _fsync),
+    _Column("LATENCY P99", _latency),
+    _Column("QUOTA", _quota_bar, WIDE),
+    _Column("DATABASE", _database),
+    _Column("UPTIME", _uptime),
+    _Column("SNAPSHOT", _snapshot),
+    _Column("VERSION", _version, WIDE),
 )
-"""The heading, the value, and whether a narrow terminal has the column."""
 
 
 def name_width(view: ViewState, width: int) -> int:
@@ -125,70 +134,86 @@ def member_rows(view: ViewState, width: int, max_rows: int) -> list[Content]:
             key=lambda member: (not member.is_lost, not view.has_problem(member), member.role is not Role.LEADER),
         )
         members = [member for member in members if member in ranked[: max_rows - 1]]
-    names = name_width(view, width)
-    starts = [line("  ", left(("NAME", FAINT), names), "  ", left(("ROLE", FAINT), 11))]
-    starts += (_name_and_role(view, member, names) for member in members)
-    figures = _figures(view, members)
-    columns: list[list[Part]] = []
+
+    name_cells = name_width(view, width)
+    heading = line("  ", left(("NAME", FAINT), name_cells), "  ", left(("ROLE", FAINT), _ROLE_WIDTH))
     # A problem that is not in the headline matters more than the last columns.
     in_headline = view.health.findings[0].nodes if view.health.findings else ()
-    labels = (
-        f"  {member.label}"
-        for member in members
-        if member.label and not member.is_lost and member.id not in in_headline
-    )
-    room = width - starts[0].cell_length - cells.widest(labels)
-    for heading, value, is_essential in _COLUMNS:
-        column: list[Part] = [(heading, FAINT), *map(value, figures)]
-        has_values = any(line(cell).plain != UNKNOWN for cell in column[1:])
-        if has_values and (is_essential or width >= WIDE) and cells.widest(column) + 2 <= room:
-            columns.append(column)
-            room -= cells.widest(column) + 2
-    gap = min(_MAX_GAP, 2 + room // max(1, len(columns)))
-    widths = [cells.widest(column) + gap for column in columns]
-    values = [line(*map(right, (column[row] for column in columns), widths)) for row in range(len(starts))]
-    for row, member in enumerate(members, 1):
+    others = [member for member in members if not member.is_lost and member.id not in in_headline]
+    label_width = cells.widest(f"  {member.label}" for member in others if member.label)
+    room = width - heading.cell_length - label_width
+    value_headings, *value_rows = _value_rows(_figures(view, members), room, width)
+
+    rows = [line(heading, value_headings)]
+    for member, values in zip(members, value_rows, strict=True):
+        start = _name_and_role(view, member, name_cells)
         if absence := _absence(view, member):
-            values[row] = line("  ", (absence, CRITICAL if member.is_lost else FAINT))
-        elif member.label and cells.widest([member.label]) + 2 <= width - starts[0].cell_length - sum(widths):
-            values[row] = line(values[row], "  ", (member.label, WARNING if view.has_problem(member) else MUTED))
-    rest = len(view.members) - len(members)
-    return [*map(line, starts, values), *([line((f"  and {rest} more", FAINT))] if rest else [])]
+            rows.append(line(start, "  ", (absence, CRITICAL if member.is_lost else FAINT)))
+        elif member.label and line(start, values, "  ", member.label).cell_length <= width:
+            rows.append(line(start, values, "  ", (member.label, WARNING if view.has_problem(member) else MUTED)))
+        else:
+            rows.append(line(start, values))
+
+    if hidden_count := len(view.members) - len(members):
+        rows.append(line((f"  and {hidden_count} more", FAINT)))
+    return rows
+
+
+def _value_rows(figures: list[_Figures], room: int, table_width: int) -> list[Content]:
+    """Return the headings and a row per member, with the columns that have values and fit into `room` cells."""
+    columns: list[list[Part]] = []
+    for heading, value_of, min_table_width in _COLUMNS:
+        values = [value_of(member) for member in figures]
+        has_values = any(line(value).plain != UNKNOWN for value in values)
+        column: list[Part] = [(heading, FAINT), *values]
+        column_width = cells.widest(column) + 2
+        if has_values and table_width >= min_table_width and column_width <= room:
+            columns.append(column)
+            room -= column_width
+
+    gap = min(_MAX_GAP, 2 + room // max(1, len(columns)))
+    rows = [line()] * (len(figures) + 1)
+    for column in columns:
+        column_width = cells.widest(column) + gap
+        rows = [line(row, right(cell, column_width)) for row, cell in zip(rows, column, strict=True)]
+    return rows
 
 
 def _figures(view: ViewState, members: list[MemberHealth]) -> list[_Figures]:
+    def is_current(at_ns: int | None) -> bool:
+        return view.is_live and at_ns is not None and view.now_ns - at_ns <= FRESH_NS
+
     observers = observers_by_node(view.state.observers.values())
-    found = []
+    figures = []
     for member in members:
         node = view.state.nodes[member.id]
-        report = MemberReport()
-        is_measured = view.is_live and view.now_ns - (node.latency_ns or 0) <= FRESH_NS
+        if not is_current(node.latency_ns):
+            node = replace(node, latency=None)
+
         if node.is_stale or not view.is_live or member.id not in observers:
             # The leader can still report on a member whose own server does not.
-            lag = node.lag if view.is_live and view.now_ns - (node.lag_ns or 0) <= FRESH_NS else None
-            node = NodeState(node.id, lag=lag, latency=node.latency)
+            node = NodeState(node.id, lag=node.lag if is_current(node.lag_ns) else None, latency=node.latency)
+            report = MemberReport()
         else:
             report = observers[member.id].report
-        if report.measurements and view.now_ns - report.measurements[-1].at_ns > FRESH_NS:
+
+        if report.measurements and not is_current(report.measurements[-1].at_ns):
             report = replace(report, measurements=())
-        found.append(_Figures(node if is_measured else replace(node, latency=None), report, view.now_ns))
-    return found
+        figures.append(_Figures(node, report, view.now_ns))
+    return figures
 
 
 def _name_and_role(view: ViewState, member: MemberHealth, width: int) -> Content:
-    symbol = _SYMBOLS.get(member.role, "●")
-    word = view.state.role_word(member)
-    colour = symbol_colour = ACCENT if member.role is Role.LEADER else MUTED
     if member.is_lost:
-        symbol = "✕"
-        word = _lost_word(member)
-        colour = CRITICAL
-        symbol_colour = CRITICAL
-    elif view.has_problem(member):
-        symbol = "▲"
-        symbol_colour = WARNING
+        symbol = ("✕", CRITICAL)
+        role = (_lost_word(member), CRITICAL)
+    else:
+        colour = ACCENT if member.role is Role.LEADER else MUTED
+        symbol = ("▲", WARNING) if view.has_problem(member) else (_SYMBOLS.get(member.role, "●"), colour)
+        role = (view.state.role_word(member), colour)
+
     name = left((view.name_of(member.id, width), BOLD), width)
-    return line((symbol, symbol_colour), " ", name, "  ", left((word, colour), 11))
+    return line(symbol, " ", name, "  ", left(role, _ROLE_WIDTH))
 
 
 def _lost_word(member: MemberHealth) -> str:

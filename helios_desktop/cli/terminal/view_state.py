@@ -46,6 +46,11 @@ class ViewState:
         return assess(self.state, self.now_ns)
 
     @property
+    def is_recording(self) -> bool:
+        """Whether this is the end of a recording, and not a cluster that is watched."""
+        return self.first_ns is not None
+
+    @property
     def is_live(self) -> bool:
         """Whether any server still reports."""
         is_reporting = any(not observer.freshness.is_stale for observer in self.state.observers.values())
@@ -90,27 +95,24 @@ class ViewReader:
     def take(self) -> ViewState:
         """Return the present."""
         source = self._source
-        state = self._source.state
-        now_ns = self._source.now_ns()
+        state = source.state
+        now_ns = source.now_ns()
         if self._recorded is None:
             self._timeline.update(self._feed.take(source.log, state, now_ns))
         reported, rows = self._recorded or listed_of(self._timeline)
-        known = {incident.key: incident for incident in (*reported, *state.open_incidents)}
-        incidents = sorted(
-            known.values(), key=lambda incident: (incident not in state.open_incidents, -incident.since_ns)
-        )[:MAX_ROWS]
-        name = source.config.name
-        label = environment_of(source)
-        first_ns = source.first_ns if isinstance(source, Replay) else None
+
+        by_key = {incident.key: incident for incident in (*reported, *state.open_incidents)}
+        incidents = list(by_key.values())
+        incidents.sort(key=lambda incident: (incident not in state.open_incidents, -incident.since_ns))
         return ViewState(
-            name=name,
-            environment=label,
+            name=source.config.name,
+            environment=environment_of(source),
             state=with_latest_figures(state),
             series=source.series,
             now_ns=now_ns,
-            incidents=tuple(incidents),
+            incidents=tuple(incidents[:MAX_ROWS]),
             rows=tuple(rows),
-            first_ns=first_ns,
+            first_ns=source.first_ns if isinstance(source, Replay) else None,
         )
 
 
