@@ -59,9 +59,9 @@ async def embedded_gateway(
         PortError: No port can be opened.
         ValueError: `nodes` is out of range.
     """
-    simulation = Simulation(
-        seed=secrets.randbits(32) if seed is None else seed, nodes=nodes, is_calm=True, settings=DEMO_SETTINGS
-    )
+    if seed is None:
+        seed = secrets.randbits(32)
+    simulation = Simulation(seed=seed, nodes=nodes, is_calm=True, settings=DEMO_SETTINGS)
 
     def on_present() -> None:
         if has_random_faults:
@@ -74,6 +74,7 @@ async def embedded_gateway(
         past = None
         cluster = SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
         on_present()
+
     admin = Account("admin", AccountRole.ADMIN)
     password = secrets.token_urlsafe(18)
     # The only client is in the same process and hardly ever reconnects, so a small replay buffer is enough.

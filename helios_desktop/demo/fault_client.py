@@ -49,6 +49,7 @@ class DemoClient:
                     status, text = await self._post(http, fault)
         except (aiohttp.ClientError, TimeoutError) as error:
             raise DemoError(f"Demo server unreachable: {str(error) or type(error).__name__}") from error
+
         if status != 200:
             rejection = decode_as(FaultErrorResponse, text)
             reason = text if isinstance(rejection, Malformed) else rejection.error

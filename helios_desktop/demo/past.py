@@ -11,7 +11,7 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_protocol.timestamps import NS, EpochNs
 
 PAST_S: Final = 165
-"""A little less than the range of three minutes, so that the graphs choose that one, and are full."""
+"""This is a little less than the range of three minutes, so that the graphs choose that one, and are full."""
 CRASH_S: Final = 30
 RESTART_S: Final = 55
 SLOW_S: Final = 85
@@ -20,7 +20,7 @@ _DELAY_MS: Final = 200
 _PERIOD_S: Final = 5
 """The period of statuses, and here also of latencies and ticks: 1 s would triple the time of the start."""
 _TICK_AT_S: Final = 2
-"""Within the period; well after the messages."""
+"""The tick comes this long after the messages of its period."""
 _UPTIME_PERIOD_S: Final = 10
 _SETTLED_S: Final = 10
 """There is a tick per second for this long before and after a fault."""
@@ -50,8 +50,10 @@ class SimulatedPast:
         self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float, on_present: Callable[[], None]
     ) -> None:
         # The term is sampled at the first tick of each period by the wall clock. That must hold for the past, too.
-        self.since_ns = (now_ns() // NS // _PERIOD_S * _PERIOD_S - PAST_S - _TICK_AT_S) * NS + NS // 2
+        period_start_s = now_ns() // NS // _PERIOD_S * _PERIOD_S
+        self.since_ns = (period_start_s - PAST_S - _TICK_AT_S) * NS + NS // 2
         self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
+
         self._simulation = simulation
         self._now_ns = now_ns
         self._on_present = on_present
@@ -61,26 +63,30 @@ class SimulatedPast:
 
     def _run(self) -> Iterator[Observation]:
         second = 0
-        crashed = ""
+        victim = ""
         # The present moves on meanwhile, and even a slow machine must not leave a gap before it.
         while (behind_ns := self._now_ns() - self.cluster.time_ns()) >= NS:
             if second % _PERIOD_S == 0:
                 self._send_periodic(second)
-            if second % _PERIOD_S == _TICK_AT_S or any(
-                abs(second - fault_s) < _SETTLED_S for fault_s in (CRASH_S, RESTART_S)
-            ):
+            is_near_fault = any(abs(second - fault_s) < _SETTLED_S for fault_s in (CRASH_S, RESTART_S))
+            if is_near_fault or second % _PERIOD_S == _TICK_AT_S:
                 self._observed.append(tick(self.cluster.time_ns()))
+
             if second == CRASH_S:
-                crashed = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")
-                self.cluster.inject(Stop(crashed))
+                victim = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")
+                self.cluster.inject(Stop(victim))
             elif second == RESTART_S:
-                self.cluster.inject(Start(crashed))
-            elif second in (SLOW_S, _FAST_S):
-                self.cluster.inject(Slow(_DELAY_MS if second == SLOW_S else 0, crashed))
+                self.cluster.inject(Start(victim))
+            elif second == SLOW_S:
+                self.cluster.inject(Slow(_DELAY_MS, victim))
+            elif second == _FAST_S:
+                self.cluster.inject(Slow(0, victim))
+
             self.cluster.catch_up(1.0)
             second += 1
             yield from self._observed
             self._observed.clear()
+
         self.cluster.catch_up(max(0, behind_ns) / NS, is_present=True)
         self._send_periodic(0)
         self._observed.append(tick(self.cluster.time_ns()))

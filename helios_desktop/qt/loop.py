@@ -36,7 +36,7 @@ from helios_system.portable import IS_WINDOWS
 from helios_system.timeouts import wait_at_most
 
 _GC_BUSY_MS: Final = 200
-"""Interval of the garbage collection after a check that found work."""
+"""The interval of the garbage collection after a check that found work."""
 _GC_IDLE_MS: Final = 1_000
 """The interval while there is little garbage."""
 _GROWTH: Final = 1.25
@@ -53,6 +53,8 @@ def gc_in_this_thread() -> Iterator[None]:
 
     No other thread then collects Qt objects. Qt's event loop must run in this thread.
     """
+    # WORKAROUND(PySide6 6.12): it destroys a Qt object in whichever thread collects it.
+    # Remove this, and `Collector`, when PySide6 leaves that to the object's own thread.
     was_enabled = gc.isenabled()
     gc.disable()
     collector = Collector()
@@ -130,6 +132,7 @@ def _process_events_until(app: QCoreApplication, is_done: Callable[[], bool]) ->
         app.eventDispatcher().processEvents(QEventLoop.ProcessEventsFlag.WaitForMoreEvents)
 
 
+# WORKAROUND(qasync 0.28): its loop ends with Qt's, even if tasks still run. Remove this when qasync lets them finish.
 class _Application:
     """The part of the application that qasync uses.
 
@@ -177,16 +180,15 @@ def run(
     """
     # qasync raises an error if Qt quits because the last window was closed.
     app.setQuitOnLastWindowClosed(False)
-    # Not `qasync.run`: it installs a policy that gives every thread a Qt loop, which breaks `asyncio.run` there.
+
+    # WORKAROUND(qasync 0.28): `qasync.run` installs a policy that gives every thread a Qt loop, which breaks
+    # `asyncio.run` there. Use it when it installs none, and accepts a class of loop.
     with asyncio.Runner(loop_factory=lambda: new_loop(app)) as runner, gc_in_this_thread():
         return runner.run(_run(main, app, exit_signals))
 
 
 class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
-    """qasync's loop, but callbacks that are ready share one QTimer: a timer costs more than most callbacks.
-
-    It also does not call `asyncio.iscoroutinefunction`, which is deprecated since Python 3.14.
-    """
+    """qasync's loop, with one QTimer for all callbacks that are ready, and with support for newer Pythons."""
 
     def __init__(self, app: _Application) -> None:
         self._ready: deque[asyncio.Handle] = deque()
@@ -204,6 +206,9 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         self._ready_timer.stop()
         super().close()
 
+    # WORKAROUND(qasync 0.28): it starts a timer per callback, which costs more than most callbacks.
+    # Remove this queue when qasync has one.
+
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
         """Run the callback in the next iteration of the loop."""
         handle = asyncio.Handle(callback, args, self, context)
@@ -218,9 +223,10 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         # So is one that is resumed while another task lets Qt process events.
         if not self.is_running() or asyncio.current_task(self) is not None:
             return
-        number = len(self._ready)
-        while number and self._ready:  # a callback can run Qt's loop, which then runs the others
-            number -= 1
+
+        remaining = len(self._ready)
+        while remaining and self._ready:  # a callback can run Qt's loop, which then runs the others
+            remaining -= 1
             handle = self._ready.popleft()
             if not handle.cancelled():
                 handle._run()
@@ -231,6 +237,8 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
         """Schedule the callback. `call_at` uses this too."""
+        # WORKAROUND(qasync 0.28): it rounds the delay down, and calls `asyncio.iscoroutinefunction`, which is
+        # deprecated since Python 3.14. Remove this method when it does neither.
         # Qt counts whole milliseconds, and a callback must not run before its deadline.
         delay = delay + 0.001 if delay > 0 else 0.0
         handle: asyncio.Handle = self._add_callback(asyncio.Handle(callback, args, self, context), delay)

@@ -93,10 +93,12 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
     app = QApplication([PROGRAM])
     app.setApplicationName(PROGRAM)
     app.setDesktopFileName(PROGRAM)
+
     instance = None if start.screenshot else SingleInstance(journal_folder().parent)
     if instance is not None and start.request.can_be_forwarded and instance.forward(start.request):
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
         return 0
+
     load_fonts()
     return loop.run(lambda: _main(start, app, opened, instance), app, exit_signals())
 
@@ -108,28 +110,35 @@ async def _main(
     instance: SingleInstance | None,
 ) -> int:
     """Run the app. Without an `instance`, it draws into a picture, and neither reads nor changes the user's files."""
-    is_offscreen = instance is None
-    theme = THEMES.get(start.theme or "")
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
-        layout = QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat) if is_offscreen else window_settings()
-        settings = LiveSettings(SettingsFile(Path(folder) if is_offscreen else None))
-        journals = Path(folder) / "journals" if is_offscreen else journal_folder()
+        scratch = Path(folder)
+        if instance is None:
+            layout = QSettings(str(scratch / "window.ini"), QSettings.Format.IniFormat)
+            settings = LiveSettings(SettingsFile(scratch))
+            journals = scratch / "journals"
+        else:
+            layout = window_settings()
+            settings = LiveSettings(SettingsFile())
+            journals = journal_folder()
+
         program = Program(
             start.request.demo,
             time.time_ns,
             SavedClusters(),
             Secrets(),
             journals=journals,
-            scratch=Path(folder),
+            scratch=scratch,
             limits=lambda: _limits(settings),
         )
         session = SessionRestore(program, SessionFile(journals.parent / SESSION_FILE))
+        theme = THEMES[start.theme] if start.theme else None
         host = WindowHost(app, program, session, layout, settings, theme)
         window = host.window
-        if not is_offscreen:
+        if instance is not None:
             program.ask_for = window.questions.ask_for
             session.ask = window.questions.ask
         notifications = AlertController(app, program, window, settings)
+
         # The error can occur while Qt paints, when the layout must not change.
         errors = ErrorReporter(lambda text: QTimer.singleShot(0, window, partial(window.show_error, text)))
         asyncio.get_running_loop().set_exception_handler(errors.handle_loop_error)
@@ -148,6 +157,7 @@ async def _main(
         window.start_page.show_demo_starting("requested", is_true=start.request.source.is_demo)
         opened(window)
         window.show()
+
         try:
             await first_paint(window)
             settings.watch(program.saved_clusters.path)
@@ -184,16 +194,16 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
     if start.screenshot is not None:
         await asyncio.sleep(start.screenshot.after_s)
         _save_picture(window, start.screenshot.path)
-    else:
-        is_plain = not (request.files or request.source.is_given or request.link)
-        tasks = Tasks()
-        tasks.start(
-            session.run(window.show_error, restores=is_plain and host.settings.current.window.reopen), "session"
-        )
-        try:
-            await window.wait_closed()
-        finally:
-            await tasks.close()
+        return
+
+    has_request = request.files or request.source.is_given or request.link
+    restores = host.settings.current.window.reopen and not has_request
+    tasks = Tasks()
+    tasks.start(session.run(window.show_error, restores=restores), "session")
+    try:
+        await window.wait_closed()
+    finally:
+        await tasks.close()
 
 
 async def _open(start: StartOptions, host: WindowHost) -> None:
@@ -223,8 +233,8 @@ def _show_start_error(window: MainWindow, error: Exception) -> None:
 
 def _limits(settings: LiveSettings) -> RetentionLimits:
     """Return the retention limits. The threads that write journals call this."""
-    now, mistakes = settings.read
-    return retention_limits(now.recording, is_valid=not mistakes)
+    current, mistakes = settings.read
+    return retention_limits(current.recording, is_valid=not mistakes)
 
 
 async def _open_request(request: OpenRequest, program: Program, host: WindowHost) -> None:
@@ -234,6 +244,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
         # Qt takes the token from here. It can expire while a large file is opened, so it is used first.
         os.environ["XDG_ACTIVATION_TOKEN"] = request.activation_token
     window.bring_to_front()
+
     try:
         if request.files:
             window.show_error("")
@@ -270,7 +281,8 @@ async def _leave_empty(_question: Question) -> str:
 def _save_picture(window: MainWindow, path: Path) -> None:
     window.pacer.refresh()
     picture = QBuffer()
-    if not QImageWriter(picture, os.fsencode(path.suffix[1:].lower())).write(window.grab().toImage()):
+    writer = QImageWriter(picture, os.fsencode(path.suffix.removeprefix(".").lower()))
+    if not writer.write(window.grab().toImage()):
         raise StartError(f"Cannot write {path}: the file name does not end in .png.")
     try:
         write_atomically(path, bytes(picture.data().data()))

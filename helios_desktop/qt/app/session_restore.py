@@ -141,10 +141,13 @@ class SessionRestore:
             # One of these clusters may have caused the crashes.
             show_error("Session not restored: the last two starts failed. Choose what to open.")
             return
+
         # A new demo would say "Healthy" in front of a cluster that may not be monitored.
-        self._remaining = tuple(cluster for cluster in last.clusters if cluster.saved_cluster) or last.clusters
+        real_clusters = tuple(cluster for cluster in last.clusters if cluster.saved_cluster)
+        self._remaining = real_clusters or last.clusters
         self._attempts = last.attempts + 1
         self._file.write(self._session())
+
         first, *others = sorted(self._remaining, key=lambda cluster: not cluster.is_shown)
         errors: list[str] = []
         async with asyncio.TaskGroup() as group:
@@ -171,6 +174,7 @@ class SessionRestore:
             errors.append(str(error))
         except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
             report_error(error, "restoring a cluster of the last session")
+
         # If this was cancelled, the cluster remains in the list, and the next start opens it.
         self._remaining = tuple(other for other in self._remaining if other is not cluster)
         self._changed.set()
@@ -182,6 +186,7 @@ class SessionRestore:
             saved = last  # a mistake in that file is no reason to stop monitoring
         if saved is None:
             return  # the user has deleted it
+
         credentials = await load_credentials(saved, self._program.secrets)
         if credentials is None and self.ask is not None:
             credentials = await ask_for_password(saved, self.ask)

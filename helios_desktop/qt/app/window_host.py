@@ -53,6 +53,7 @@ class WindowHost:
         self._program = program
         self._session = session
         self._opener = Opener(program.scratch)
+
         self.settings = settings
         self.saved_clusters = program.saved_clusters
         self.secrets = program.secrets
@@ -60,10 +61,12 @@ class WindowHost:
         self._last_message = ""
         self._last_monitor: Monitor | None = None
         self._tasks = Tasks()
+
         self.window = MainWindow(self, app, layout, theme)
         self._navigator = self.window.view.navigator
         self._navigator.changed.connect(self._follow_navigator)
         self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self._close(cluster)))
+
         program.secrets.warn = self.window.show_error
         program.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
         self._stop_listening = program.fleet.listen(self._on_fleet_changed)
@@ -109,6 +112,7 @@ class WindowHost:
             if config.past is not None and (opened := fleet.find(config)) is not None:
                 await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
+
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
             await fleet.close(replaced)  # it would go on recording the new cluster
         await self._show(fleet.open(config))
@@ -147,7 +151,8 @@ class WindowHost:
         def is_unwanted() -> bool:
             return window.is_closed or has_gone_back()
 
-        path = recording = only_recording(paths)
+        recording = only_recording(paths)
+        path = recording
         try:
             if path is None:
                 read = partial(as_recording, paths, self._program.scratch)
@@ -157,6 +162,7 @@ class WindowHost:
             replay, warning = await self._opener.open(path, self._program.now_ns(), reanalyzes=reanalyzes, run=run)
         except CancelledError:
             return
+
         if not is_unwanted():
             self._navigator.open_file(replay, recording)
             if not window.view.has_graphs:  # logs have nothing that would give an overview
@@ -171,12 +177,19 @@ class WindowHost:
     def _follow_navigator(self) -> None:
         """Tell the session which cluster is live, and show a new message of it once, so that it can be dismissed."""
         live = live_of(self._navigator.shown)
-        self._session.shown = None if live is None else live.cluster
-        message = "" if live is None else live.cluster.message
+        if live is None:
+            self._session.shown = None
+            self._last_message = ""
+            self._last_monitor = None
+            return
+
+        self._session.shown = live.cluster
+        message = live.cluster.message
         if message and message != self._last_message:
             self.window.show_error(message)
         self._last_message = message
-        monitor = None if live is None else live.monitor
+
+        monitor = live.monitor
         if monitor is not None and monitor is not self._last_monitor and monitor.config.credentials.is_anonymous:
             self._ask_if_login_is_required(monitor)
         self._last_monitor = monitor
