@@ -35,7 +35,9 @@ def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
 def usual_pause_ns(evidence: Evidence) -> int:
     """Return the longest of the last pauses between writes, without idle times; 0 if there are too few."""
     gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.rises)]
-    return max((gap_ns for gap_ns in gaps_ns if gap_ns <= MAX_GAP_NS and len(gaps_ns) > 2), default=0)
+    if len(gaps_ns) < 3:
+        return 0
+    return max((gap_ns for gap_ns in gaps_ns if gap_ns <= MAX_GAP_NS), default=0)
 
 
 def _steps(evidence: Evidence, rises: Sequence[Rise]) -> list[tuple[int, int]]:
@@ -54,14 +56,16 @@ def is_commit_overdue(evidence: Evidence) -> bool:
     Only the members that are furthest ahead count, because the index of one that is cut off stands still anyway.
     """
     highest = evidence.state.writes.highest
-    statuses = [status for observer in evidence.valid.values() for status in observer.report.statuses[-1:]]
+    statuses = [observer.report.statuses[-1] for observer in evidence.valid.values() if observer.report.statuses]
     if highest is None or not statuses:
         return False
     latest = max(statuses, key=lambda status: (status.progress or 0, status.at_ns))
+
     usual_ns = usual_pause_ns(evidence)
     period_ns = evidence.capabilities.status_period_ns
     is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.rises)
-    return latest.at_ns - highest.at_ns > (evidence.paced(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS)
+    max_pause_ns = evidence.paced(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS
+    return latest.at_ns - highest.at_ns > max_pause_ns
 
 
 def have_commits_ended(evidence: Evidence) -> bool:
@@ -71,4 +75,5 @@ def have_commits_ended(evidence: Evidence) -> bool:
 
 def has_committed_since(evidence: Evidence, since_ns: EpochNs) -> bool:
     """Return whether something was certainly committed after `since_ns`."""
-    return any(rise.after_ns > since_ns for rise in evidence.state.writes.rises[-1:])
+    rises = evidence.state.writes.rises
+    return bool(rises) and rises[-1].after_ns > since_ns

@@ -31,11 +31,11 @@ def peer_links(state: ClusterState) -> list[PeerLink]:
     evidence = Evidence(state)
     health = state.health
     members = health.members
-    found: dict[tuple[str, str], bool] = {}
+    works_by_pair: dict[tuple[str, str], bool] = {}
 
     def add(node: str, peer: str, *, works: bool) -> None:
         pair = min(node, peer), max(node, peer)
-        found[pair] = works and found.get(pair, True)
+        works_by_pair[pair] = works and works_by_pair.get(pair, True)
 
     for node in evidence.valid.keys() & members.keys():
         for peer, contact in evidence.contacts(node).items():
@@ -46,7 +46,9 @@ def peer_links(state: ClusterState) -> list[PeerLink]:
             # Messages in one direction prove no link, and the last ones can be from before a cut.
             elif all(members[end].reachability is Reachability.REACHABLE for end in (node, peer)):
                 add(node, peer, works=True)
+
     for node, member in members.items():
         if member.reachability is Reachability.PARTITIONED and health.leader not in (None, node):
             add(node, health.leader or "", works=False)
-    return [PeerLink(*pair, works) for pair, works in sorted(found.items())]
+
+    return [PeerLink(*pair, works) for pair, works in sorted(works_by_pair.items())]

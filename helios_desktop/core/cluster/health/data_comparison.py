@@ -52,8 +52,9 @@ def comparisons(state: ClusterState) -> dict[int, ComparedData]:
     """
     hashes: dict[int, dict[str, Sourced[DataHash]]] = {}
     for node, observer in sorted(observers_by_node(state.observers.values()).items()):
-        for known in observer.report.data_hashes:
-            hashes.setdefault(known.value.comparison, {})[node] = known
+        for data_hash in observer.report.data_hashes:
+            hashes.setdefault(data_hash.value.comparison, {})[node] = data_hash
+
     results: dict[int, ComparedData] = {}
     groups_before: tuple[tuple[str, ...], ...] = ()
     for number in sorted(hashes):
@@ -67,25 +68,26 @@ def confirmed_difference(state: ClusterState) -> ComparedData | None:
 
     The result is also None if a later comparison found only equal hashes, with a member of each of the former groups.
     """
-    found = None
-    for compared in comparisons(state).values():
-        if compared.is_confirmed:
-            found = compared
-        elif found is not None and len(compared.groups) == 1:
-            same = set(compared.groups[0])
-            if not any(same.isdisjoint(side) for side in found.groups):
-                found = None
-    return found
+    difference = None
+    for comparison in comparisons(state).values():
+        if comparison.is_confirmed:
+            difference = comparison
+        elif difference is not None and len(comparison.groups) == 1:
+            equal_nodes = set(comparison.groups[0])
+            if not any(equal_nodes.isdisjoint(side) for side in difference.groups):
+                difference = None
+    return difference
 
 
 def _compare(hashes: dict[str, Sourced[DataHash]], groups_before: tuple[tuple[str, ...], ...]) -> ComparedData:
     by_range: dict[tuple[int, str], list[str]] = {}
-    for node, known in hashes.items():
-        by_range.setdefault((known.value.revision, known.value.compact_revision), []).append(node)
+    for node, data_hash in hashes.items():
+        by_range.setdefault((data_hash.value.revision, data_hash.value.compact_revision), []).append(node)
     comparable = max(by_range.values(), key=len)
-    latest = max((hashes[node] for node in comparable), key=lambda known: known.at_ns)
+    latest = max((hashes[node] for node in comparable), key=lambda data_hash: data_hash.at_ns)
     if len(comparable) < 2:
         return ComparedData((), tuple(hashes) if len(hashes) > 1 else (), is_confirmed=False, evidence=latest)
+
     by_hash: dict[str, list[str]] = {}
     for node in comparable:
         by_hash.setdefault(hashes[node].value.hash, []).append(node)

@@ -26,17 +26,18 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
         after: The observer with the new status.
     """
     term = after.report.present_term or 0
-    # When its term fell, others may still have reported the old one.
-    had_fallen = any(
-        loss.value.node == after.node and term < (loss.value.old_term or 0) <= (state.term or 0)
-        for loss in state.data_losses
-    )
-    if not (had_fallen or _has_term_fallen(before, after)) or (state.term or 0) <= term:
+    cluster_term = state.term or 0
+    if cluster_term <= term:
         return False
-    return not any(
-        not observer.freshness.is_stale and (observer.report.present_term or 0) > term
-        for observer in state.observers.values()
-    )
+
+    # When the member's term fell, others may still have reported the old one.
+    own_losses = (loss.value for loss in state.data_losses if loss.value.node == after.node)
+    had_fallen = any(term < (loss.old_term or 0) <= cluster_term for loss in own_losses)
+    if not (had_fallen or _has_term_fallen(before, after)):
+        return False
+
+    current_reports = (observer.report for observer in state.observers.values() if not observer.freshness.is_stale)
+    return all((report.present_term or 0) <= term for report in current_reports)
 
 
 def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
@@ -58,7 +59,9 @@ def _stored(status: MemberStatus) -> int:
 
     After a restart, it commits nothing until the first write, but its log is there.
     """
-    return max(status.commit_index or 0, status.log_end or 0) if status.revision is None else status.revision
+    if status.revision is not None:
+        return status.revision
+    return max(status.commit_index or 0, status.log_end or 0)
 
 
 def suspect_data_loss(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
@@ -74,28 +77,36 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
     highest = state.writes.highest
     if new is None or any(loss.value.node in ("", after.node) for loss in state.data_losses):
         return state
+
     status = new.value
     counter = "commit index" if status.revision is None else "revision"
     if old is not None and _has_term_fallen(before, after):
         is_cluster = has_cluster_term_fallen(state, before, after)
-        had = highest.value if is_cluster and highest is not None else old.value.progress or 0
-        if status.revision is not None and status.revision >= had:
+        old_progress = old.value.progress or 0
+        if is_cluster and highest is not None:
+            old_progress = highest.value
+        if status.revision is not None and status.revision >= old_progress:
             return state  # a snapshot of all its data was restored
+
         detail = f"the term fell from {old.value.term} to {status.term}"
-        if _stored(status) < had:
-            detail += f", and the {counter} from {had} to {_stored(status)}"
-        loss = DataLoss("" if is_cluster else after.node or "", detail, old.value.term, had if is_cluster else None)
+        if _stored(status) < old_progress:
+            detail += f", and the {counter} from {old_progress} to {_stored(status)}"
+        if is_cluster:
+            loss = DataLoss("", detail, old.value.term, old_progress)
+        else:
+            loss = DataLoss(after.node or "", detail, old.value.term, None)
     elif highest is not None and _lacks_writes(status, highest, state):
         loss = DataLoss("", f"the {counter} fell from {highest.value} to {_stored(status)}", None, highest.value)
     else:
         return state
+
     return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)), outdated=Outdated.VERDICT)
 
 
 def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterState) -> bool:
-    is_current_leader = status.role is Role.LEADER and (status.term or 0) >= (state.term or 0)
+    is_in_latest_term = (status.term or 0) >= (state.term or 0)
     has_caught_up = not status.unapplied and status.after_ns > highest.at_ns
-    return is_current_leader and has_caught_up and 0 < _stored(status) < highest.value
+    return status.role is Role.LEADER and is_in_latest_term and has_caught_up and 0 < _stored(status) < highest.value
 
 
 def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState:
@@ -104,24 +115,37 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
     A suspected loss is dropped if a newer status refutes it, and otherwise confirmed after more than one status period.
     Every loss is dropped after `DATA_LOSS_NS`. Confirming a loss of the whole cluster resets `state.writes`.
     """
-    kept = []
-    wait_ns = evidence.capabilities.status_period_ns + NS
-    for known in state.data_losses:
-        loss = known.value
-        age_ns = state.now_ns - known.at_ns
+    records = []
+    for record in state.data_losses:
+        loss = record.value
+        age_ns = state.now_ns - record.at_ns
+        if age_ns > DATA_LOSS_NS:
+            continue
+        if loss.is_confirmed:
+            records.append(record)
+            continue
+
         nodes = [loss.node] if loss.node else evidence.valid
-        later = [status for status in map(evidence.status, nodes) if status is not None and status.at_ns > known.at_ns]
-        is_due = age_ns >= wait_ns and (loss.node or any(status.role is Role.LEADER for status in later))
-        if age_ns > DATA_LOSS_NS or (not loss.is_confirmed and any(_has_all(status, loss) for status in later)):
+        statuses = filter(None, map(evidence.status, nodes))
+        newer_statuses = [status for status in statuses if status.at_ns > record.at_ns]
+        if any(_refutes(status, loss) for status in newer_statuses):
             continue
-        if loss.is_confirmed or not later or not (is_due or age_ns >= 4 * wait_ns):
-            kept.append(known)
-            continue
-        kept.append(Sourced(replace(loss, is_confirmed=True), known.observation))
-        if not loss.node:
-            state = replace(state, writes=WriteHistory(since_ns=state.now_ns))
-    return state if tuple(kept) == state.data_losses else replace(state, data_losses=tuple(kept))
+
+        wait_ns = evidence.capabilities.status_period_ns + NS
+        is_cluster = not loss.node
+        if is_cluster and not any(status.role is Role.LEADER for status in newer_statuses):
+            wait_ns *= 4  # only a leader is sure to have all committed entries
+        if newer_statuses and age_ns >= wait_ns:
+            records.append(Sourced(replace(loss, is_confirmed=True), record.observation))
+            if is_cluster:
+                state = replace(state, writes=WriteHistory(since_ns=state.now_ns))
+        else:
+            records.append(record)
+
+    return state if tuple(records) == state.data_losses else replace(state, data_losses=tuple(records))
 
 
-def _has_all(status: MemberStatus, loss: DataLoss) -> bool:
-    return (status.term or 0) >= (loss.old_term or 0) and _stored(status) >= (loss.old_progress or 0)
+def _refutes(status: MemberStatus, loss: DataLoss) -> bool:
+    has_term = (status.term or 0) >= (loss.old_term or 0)
+    has_data = _stored(status) >= (loss.old_progress or 0)
+    return has_term and has_data

@@ -1,13 +1,14 @@
 """The reports that are still valid at one point in time. A statement about the present rests only on these."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
 from typing import Final
 
 from msgspec import Struct
 
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState, observers_by_node
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, ProvedCondition, Role
 from helios_protocol.timestamps import NS, EpochNs
@@ -62,34 +63,34 @@ class Evidence:
     def __init__(self, state: ClusterState) -> None:
         self.state = state
         self.now_ns = state.now_ns
-        # Sessions announce a new pace one after another, and a session that was closed no longer does.
-        known = [observer for observer in state.observers.values() if observer.node]
-        polling = [observer for observer in known if observer.connection.phase is not Phase.CLOSED] or known
-        paces = (observer.capabilities for observer in polling)
-        self.capabilities = max(paces, key=lambda capabilities: capabilities.slowdown, default=Capabilities())
+        self.capabilities = _slowest_capabilities(state)
         self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
         self.has_peer_reports = state.has_peer_reports or self.capabilities.reports_measurements
+
         self.duplicates = self._find_duplicates()
         # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
-        unique = [
+        usable_observers = [
             observer
             for observer in state.observers.values()
             if observer.node not in self.duplicates or observer.report.has_role(Role.LEADER)
         ]
-        by_node = observers_by_node(unique, connected_only=True)
+        by_node = observers_by_node(usable_observers, connected_only=True)
         self.observers = {node: by_node[node] for node in state.members if node in by_node}
         self.valid = {node: observer for node, observer in self.observers.items() if self._is_valid(observer)}
+
         dropped = {change.node for change in state.changes if change.kind == "dropped"}
         self.voters = frozenset(node for node, member in state.members.items() if not member.is_learner) - dropped
         self.quorum = quorum_of(len(self.voters))
         # A Go leader commits only when a peer responds, so one of two is not enough.
         self.is_half_enough = self.capabilities.commits_with_half and len(self.voters) % 2 == 0 and self.quorum > 2
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
+
         self.conditions: dict[str, list[ProvedCondition]] = {}
         for observer in state.observers.values():
             for condition in observer.report.conditions:
                 if observer.capabilities.has_hindsight or all(node in state.members for node in condition.nodes):
                     self.conditions.setdefault(condition.cause, []).append(condition)
+
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
         # The rules ask for these a hundred times per tick.
         self.measured = {
@@ -101,6 +102,18 @@ class Evidence:
     def paced(self, duration_ns: int) -> int:
         """Return `duration_ns` times the slowdown of polling, so that the duration covers as many reports as usual."""
         return duration_ns * self.capabilities.slowdown
+
+    @property
+    def last_outage(self) -> Outage | None:
+        """The newest outage, whether it has ended or not."""
+        return self.state.outages[-1] if self.state.outages else None
+
+    @property
+    def last_leadership(self) -> LeadershipSpan | None:
+        """The span of the last known leader, whether it still leads or not."""
+        return self.state.leaderships[-1] if self.state.leaderships else None
+
+    # What the members report about themselves
 
     def _is_valid(self, observer: ObserverState) -> bool:
         report = observer.report
@@ -124,25 +137,13 @@ class Evidence:
         for observer in self.state.observers.values():
             if observer.node is not None and observer.report.status is not None and self._is_valid(observer):
                 by_node.setdefault(observer.node, []).append(observer)
-        found = set()
+
+        duplicates = set()
         for node, observers in by_node.items():
-            if any(observer.report.lists_itself_twice for observer in observers):
-                found.add(node)
-            if len(observers) == 1:
-                continue
-            roles = [observer.report.role for observer in observers if observer.report.role is not None]
-            first_ns = max(role.at_ns for role in roles)
-            is_repeated = all(observer.report.reported_ns > first_ns + NS for observer in observers)
-            starts = [started for observer in observers if (started := observer.report.started_ns)]
-            # Both processes were still running after the later one had started.
-            is_apart = any(
-                first.value + _SAME_START_NS < later.value < first.at_ns - _SAME_START_NS
-                for first, later in permutations(starts, 2)
-            )
-            has_two_roles = len({role.value for role in roles}) > 1 and is_repeated
-            if is_apart or has_two_roles:
-                found.add(node)
-        return frozenset(found)
+            lists_itself_twice = any(observer.report.lists_itself_twice for observer in observers)
+            if lists_itself_twice or _are_different_processes(observers):
+                duplicates.add(node)
+        return frozenset(duplicates)
 
     @property
     def latest_report(self) -> Observation | None:
@@ -171,21 +172,26 @@ class Evidence:
         return self.measured[node].measurements if node in self.measured else ()
 
     def _is_measured(self, observer: ObserverState) -> bool:
-        found = () if observer.is_refused else observer.report.measurements
-        return bool(found) and self.now_ns - found[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS)
+        measurements = observer.report.measurements
+        if observer.is_refused or not measurements:
+            return False
+        return self.now_ns - measurements[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS)
 
     def has_no_leader(self, node: str) -> bool:
         """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4).
 
         `node` is a node ID, as in the keys of `ClusterState.members`.
         """
+        if node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE):
+            return True
         status = self.status(node)
-        is_candidate = node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE)
-        if is_candidate or status is None or status.has_leader is not False:
-            return is_candidate
+        if status is None or status.has_leader is not False:
+            return False
+
         # A follower pushes nothing when it finds a leader, so its status is outdated by the next election.
-        elections = self.state.leaderships[-1:] if self.capabilities.pushes_changes else ()
-        return all((span.elected_ns or 0) <= status.at_ns for span in elections)
+        if self.capabilities.pushes_changes and self.last_leadership is not None:
+            return (self.last_leadership.elected_ns or 0) <= status.at_ns
+        return True
 
     def is_running(self, node: str, since_ns: EpochNs) -> bool:
         """Return whether the member's report is valid, with no late status and no restart after the time `since_ns`.
@@ -196,7 +202,10 @@ class Evidence:
         if observer is None or observer.freshness.steady_ns is None:
             return False
         restart = observer.report.restart
-        return max(observer.freshness.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
+        restart_ns = 0 if restart is None else restart.at_ns
+        return max(observer.freshness.steady_ns, restart_ns) <= since_ns
+
+    # What the members report about their peers
 
     def missing_links(self, node: str) -> int:
         """Return how many of the member's peer links were down in its last measurement; 0 if that is unknown.
@@ -211,9 +220,12 @@ class Evidence:
         latest = self.measurements(node)[-1]
         if latest.links is None or latest.links_since_ns is None:
             return 0
-        peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
-        new = sum(self.has_joined(peer, self.now_ns - latest.links_since_ns + 2 * NS) for peer in peers)
-        return max(0, len(peers) - new - latest.links)
+        peers = self._started_peers(node)
+        new_peers = sum(self.has_joined(peer, self.now_ns - latest.links_since_ns + 2 * NS) for peer in peers)
+        return max(0, len(peers) - new_peers - latest.links)
+
+    def _started_peers(self, node: str) -> list[str]:
+        return [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
 
     def is_cut_off(self, node: str) -> bool:
         """Return whether the member's `missing_links` point to the member itself, and not to stopped peers.
@@ -222,9 +234,10 @@ class Evidence:
 
         `node` is a node ID, as in the keys of `ClusterState.members`.
         """
-        peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
-        missing = self.missing_links(node)
-        return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)
+        peers = self._started_peers(node)
+        unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
+        missing_links = self.missing_links(node)
+        return missing_links > unmeasured_peers or 0 < missing_links == len(peers)
 
     def contacts(self, node: str) -> Mapping[str, PeerContact]:
         """Return the member's contact with each peer from which it expects messages in its present role.
@@ -247,24 +260,30 @@ class Evidence:
             return
         if self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS)):
             return
+
         since_ns = role.at_ns
         if role.value not in (Role.LEADER, Role.CANDIDATE):
             if observer.capabilities.reports_latency or report.term is None:
                 return  # a follower sends no RPCs, and only repeats what it measured in another role
             since_ns = max(since_ns, report.term.at_ns)
+
         # A Helios candidate asks each peer only once per term, so a response in its present term is the last one due.
         is_asking = role.value is Role.CANDIDATE and observer.capabilities.reports_latency
         asked_ns = report.term.at_ns - observer.valid_ns if is_asking and report.term is not None else None
+
         for peer, contact in contacts.value.items():
             # No messages were due before both had their roles.
             silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
             is_overdue = silent_ns > timeout_ns
             is_lost = _is_lost(contact, contacts.at_ns - timeout_ns, asked_ns, is_overdue=is_overdue)
+
             refusal_age_ns = contacts.at_ns - (contact.refused_ns or 0)
             # A leader asks many times between two reports, but a candidate may not have asked at all.
             is_refused = refusal_age_ns < (observer.valid_ns if is_asking else NS)
             hung_ns = 0 if is_refused else min(silent_ns, refusal_age_ns)
             yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, hung_ns)
+
+    # What the monitor watches
 
     def is_connecting(self, node: str | None = None) -> bool:
         """Return whether the monitor's first attempt to connect to a member may still be pending.
@@ -275,10 +294,12 @@ class Evidence:
         Args:
             node: The member's id; None for any member.
         """
+        if not self.capabilities.lists_servers:
+            return False
+
         observers = self.state.observers.values()
-        if not self.capabilities.lists_servers or any(
-            node is not None and observer.node == node and not _is_first_attempt(observer) for observer in observers
-        ):
+        own_observers = (observer for observer in observers if observer.node == node)
+        if node is not None and not all(map(_is_first_attempt, own_observers)):
             return False
         if len(observers) > 1:
             return any(map(_is_first_attempt, observers))
@@ -298,6 +319,8 @@ class Evidence:
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.observers.values())
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
 
+    # Membership and quorum
+
     @property
     def with_other_role(self) -> set[str]:
         """The voters whose last state is no role that we know. They may have no vote."""
@@ -309,15 +332,16 @@ class Evidence:
         The count must include voters that are already down: it is subtracted from all voters. With `is_half_enough`,
         one voter fewer than `quorum` suffices.
         """
-        return len(self.voters) - voters < self.quorum - self.is_half_enough
+        needed_voters = self.quorum - 1 if self.is_half_enough else self.quorum
+        return len(self.voters) - voters < needed_voters
 
     def has_joined(self, node: str, within_ns: int) -> bool:
         """Return whether the member was added to the cluster at most `within_ns` before `now_ns`.
 
         `node` is a node ID, as in the keys of `ClusterState.members`.
         """
-        added = (change for change in self.state.changes if change.kind == "added" and change.node == node)
-        return any(self.now_ns - change.at_ns <= within_ns for change in added)
+        additions = (change for change in self.state.changes if change.kind == "added" and change.node == node)
+        return any(self.now_ns - change.at_ns <= within_ns for change in additions)
 
     def can_commit(self, node: str, within_ns: int = 0) -> bool | None:
         """Return whether a leader can commit entries, judging by its reported contact with its peers.
@@ -349,12 +373,14 @@ class Evidence:
         contacts = self.contacts(node)
         if status is None or status.role is not Role.LEADER or status.revision is not None:
             return False  # a revision also rises by entries that were committed long before
-        absent = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)
-        lost = [contact for contact in absent if contact.is_lost]
-        if not lost or len(self.voters) - len(lost) >= self.quorum:
+
+        non_followers = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)
+        lost_contacts = [contact for contact in non_followers if contact.is_lost]
+        if not lost_contacts or len(self.voters) - len(lost_contacts) >= self.quorum:
             return False
-        until_ns = lost[0].observation.received_ns
-        since_ns = until_ns - min(contact.silent_ns for contact in lost) + _LAST_COMMIT_NS
+
+        until_ns = lost_contacts[0].observation.received_ns
+        since_ns = until_ns - min(contact.silent_ns for contact in lost_contacts) + _LAST_COMMIT_NS
         rises = (rise for rise in self.state.writes.rises if rise.term == status.term)
         return any(since_ns <= rise.after_ns and rise.at_ns <= until_ns for rise in rises)
 
@@ -363,15 +389,43 @@ class Evidence:
 
         `node` and the result are node IDs. The result is also None if `node` itself leads, or has no valid status.
         """
-        own = self.status(node)
-        if own is None or own.role is Role.LEADER or own.has_leader is False:
+        own_status = self.status(node)
+        if own_status is None or own_status.role is Role.LEADER or own_status.has_leader is False:
             return None
-        leaders = (
-            other
-            for other, status in self._statuses.items()
-            if status is not None and (status.role, status.term) == (Role.LEADER, own.term)
-        )
-        return own.leader or next(leaders, None)
+        if own_status.leader:
+            return own_status.leader
+
+        for other, status in self._statuses.items():
+            if status is not None and status.role is Role.LEADER and status.term == own_status.term:
+                return other
+        return None
+
+
+def _slowest_capabilities(state: ClusterState) -> Capabilities:
+    # Sessions announce a new pace one after another, and a session that was closed no longer does.
+    observers = [observer for observer in state.observers.values() if observer.node]
+    open_observers = [observer for observer in observers if observer.connection.phase is not Phase.CLOSED]
+    paces = (observer.capabilities for observer in open_observers or observers)
+    return max(paces, key=lambda capabilities: capabilities.slowdown, default=Capabilities())
+
+
+def _are_different_processes(observers: Sequence[ObserverState]) -> bool:
+    """Return whether valid reports under one id have roles or uptimes that a single process cannot have."""
+    if len(observers) == 1:
+        return False
+
+    roles = [observer.report.role for observer in observers if observer.report.role is not None]
+    last_change_ns = max(role.at_ns for role in roles)
+    are_roles_repeated = all(observer.report.reported_ns > last_change_ns + NS for observer in observers)
+    if are_roles_repeated and len({role.value for role in roles}) > 1:
+        return True
+
+    starts = [observer.report.started_ns for observer in observers if observer.report.started_ns]
+    # Both processes were still running after the later one had started.
+    return any(
+        first.value + _SAME_START_NS < later.value < first.at_ns - _SAME_START_NS
+        for first, later in permutations(starts, 2)
+    )
 
 
 def _is_lost(contact: Contact, recent_ns: EpochNs, asked_ns: EpochNs | None, *, is_overdue: bool) -> bool | None:
@@ -384,7 +438,7 @@ def _is_lost(contact: Contact, recent_ns: EpochNs, asked_ns: EpochNs | None, *, 
         is_overdue: The peer has been silent for a timeout in which messages were due.
     """
     if contact.quiet_ns is None:
-        return contact.is_failing or None
+        return True if contact.is_failing else None
     if is_overdue:
         has_answered_all = asked_ns is not None and contact.quiet_ns > asked_ns and not contact.is_failing
         return None if has_answered_all else True

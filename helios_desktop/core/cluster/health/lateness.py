@@ -27,13 +27,16 @@ def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Cl
     state = replace(state, now_ns=now_ns)
     if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS or state.has_hindsight:
         return state
+
     tick_ns = state.last_tick.received_ns
-    spans = state.blind_spans
     state = replace(state, late_ns=now_ns)
     if is_tick:
         return replace(state, last_sleep=BlindSpan(tick_ns, now_ns)) if now_ns - tick_ns > _ASLEEP_NS else state
+
     # After a sleep, a status can arrive before the tick that would have found the last status stale.
-    if now_ns - last_ns > STALE_AFTER_NS and not (spans and spans[-1].until_ns is None):
+    spans = state.blind_spans
+    is_blind = bool(spans) and spans[-1].until_ns is None
+    if now_ns - last_ns > STALE_AFTER_NS and not is_blind:
         return replace(state, blind_spans=(*spans[1 - MAX_SPANS :], BlindSpan(last_ns)))
     return state
 
@@ -68,4 +71,6 @@ def fresh_since_ns(state: ClusterState) -> EpochNs:
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep
-    return sleep.since_ns + 1 if sleep and sleep.until_ns == tick_ns <= sleep.since_ns + _NAP_NS else tick_ns
+    if sleep is not None and sleep.until_ns == tick_ns and tick_ns - sleep.since_ns <= _NAP_NS:
+        return sleep.since_ns + 1
+    return tick_ns

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.health.commits import has_committed_since, have
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.silence import silent_servers
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.report import MemberReport, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 ELECTION_NS: Final = 10 * NS
@@ -47,13 +47,16 @@ def find_leadership(evidence: Evidence) -> Leadership:
         is_deposed = _is_deposed(claim, leaderless, evidence)
         if not is_deposed and evidence.can_commit(claim.node) is not False:
             return Leadership(True, claim.node, voters[claim.node].report.present_term)
+
         followers = {node for node, other in voters.items() if _term(other) == claim.term and is_steady_follower(other)}
         is_cut_off = evidence.can_commit(claim.node, evidence.cut_off_ns) is False
         if not is_deposed and len(followers) + 1 >= evidence.quorum:
-            is_unanswered = is_cut_off and _are_responses_overdue(claim, followers, evidence)
-            return Leadership(True, claim.node if is_unanswered else None, claim.term or None, is_unanswered)
+            if is_cut_off and _are_responses_overdue(claim, followers, evidence):
+                return Leadership(True, claim.node, claim.term or None, gets_no_responses=True)
+            return Leadership(True, None, claim.term or None)
         if is_cut_off:
             leaderless |= {claim.node, *followers}  # nothing that it accepts is committed
+
     return _by_followers(voters, leaderless, evidence)
 
 
@@ -68,45 +71,53 @@ class _Claim(NamedTuple):
 def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Claim]:
     """Return the claims to lead, the most credible first."""
     # A member that became leader without naming its term is in the latest one.
-    claims = (
-        _Claim(observer.report.present_term or evidence.state.term or 0, observer.report.reported_ns, node)
-        for node, observer in voters.items()
-        if observer.report.has_role(Role.LEADER)
-    )
+    latest_term = evidence.state.term or 0
+    reports = {node: observer.report for node, observer in voters.items() if observer.report.has_role(Role.LEADER)}
+    claims = (_Claim(report.present_term or latest_term, report.reported_ns, node) for node, report in reports.items())
+
     # In a split brain, the known leader stays. Otherwise each status would be a change of the leader.
-    known = evidence.state.health.leader
-    return sorted(claims, key=lambda claim: (claim.term, claim.node == known, claim), reverse=True)
+    last_leader = evidence.state.health.leader
+    return sorted(claims, key=lambda claim: (claim.term, claim.node == last_leader, claim), reverse=True)
 
 
 def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) -> bool:
     """Return whether too many voters have left the claim's term or lost their leader since, or another has led."""
-    later = _count_later(claim.term, evidence)
-    without = sum(evidence.valid[node].report.reported_ns > claim.at_ns for node in leaderless)
-    return evidence.lacks_quorum_without(max(later, without)) or _is_replaced(claim.node, claim.term, evidence)
+    in_later_term = _count_later(claim.term, evidence)
+    without_leader = sum(evidence.valid[node].report.reported_ns > claim.at_ns for node in leaderless)
+    is_deserted = evidence.lacks_quorum_without(max(in_later_term, without_leader))
+    return is_deserted or _is_replaced(claim.node, claim.term, evidence)
 
 
 def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:
-    """While a leader commits, a majority responds. And a follower that has just come back had no time to."""
+    """Return whether the leader should have had responses from a majority by now."""
     rises = evidence.state.writes.rises
-    is_committing = bool(rises) and evidence.now_ns - rises[-1].at_ns <= evidence.cut_off_ns
+    if rises and evidence.now_ns - rises[-1].at_ns <= evidence.cut_off_ns:
+        return False  # while a leader commits, a majority responds
+
+    # A follower that has just come back had no time to respond.
     due_ns = claim.at_ns - evidence.capabilities.contact_timeout_ns
-    return not is_committing and sum(evidence.is_running(node, due_ns) for node in followers) + 1 >= evidence.quorum
+    running_followers = sum(evidence.is_running(node, due_ns) for node in followers)
+    return running_followers + 1 >= evidence.quorum
 
 
 def _by_followers(voters: Mapping[str, ObserverState], leaderless: Collection[str], evidence: Evidence) -> Leadership:
     """Return what the followers show, if no member credibly reports that it leads."""
-    named = _find_named_leader(evidence)
-    if named is not None and not evidence.lacks_quorum_without(_count_later(named.term or 0, evidence)):
-        return named
-    terms: dict[int, list[int]] = {}
+    leadership = _find_named_leader(evidence)
+    if leadership is not None and not evidence.lacks_quorum_without(_count_later(leadership.term or 0, evidence)):
+        return leadership
+
+    report_times_by_term: dict[int, list[int]] = {}
     for node, observer in voters.items():
         if node not in leaderless and is_steady_follower(observer) and not observer.capabilities.names_leader:
-            terms.setdefault(_term(observer), []).append(observer.report.reported_ns)
-    for term, reported_ns in terms.items():
+            report_times_by_term.setdefault(_term(observer), []).append(observer.report.reported_ns)
+    for term, reported_ns in report_times_by_term.items():
         # Without heartbeats, they would have become candidates.
         if len(reported_ns) >= evidence.quorum:
             return Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
-    return Leadership(False if evidence.lacks_quorum_without(len(leaderless) + len(stopped_voters(evidence))) else None)
+
+    if evidence.lacks_quorum_without(len(leaderless) + len(stopped_voters(evidence))):
+        return Leadership(exists=False)
+    return Leadership(exists=None)
 
 
 def stopped_voters(evidence: Evidence) -> frozenset[str]:
@@ -153,25 +164,28 @@ def _count_later(term: int, evidence: Evidence) -> int:
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
     """Return whether another member was leader in a later term. The old leader may never learn that."""
-    last = next(reversed(evidence.state.leaderships), None)
-    if last is None or last.leader == node or not term < (last.term or 0) <= (evidence.state.term or 0):
+    last = evidence.last_leadership
+    if last is None or last.leader == node:
         return False
-    return evidence.can_commit(node) is not True and len(evidence.voters) > 1
+    is_later_term = term < (last.term or 0) <= (evidence.state.term or 0)
+    return is_later_term and evidence.can_commit(node) is not True and len(evidence.voters) > 1
 
 
 def _find_named_leader(evidence: Evidence) -> Leadership | None:
     """Return the leader that followers name, unless it denies that or may be lost."""
-    found: Leadership | None = None
+    leadership: Leadership | None = None
     for node, observer in evidence.valid.items():
         status = evidence.status(node)
         if status is None or status.leader in (None, node) or status.term != observer.report.present_term:
             continue
+
         leader = status.leader or ""
-        is_later = found is None or (found.term or 0) < (status.term or 0)
+        term = status.term or 0
+        is_later = leadership is None or (leadership.term or 0) < term
         is_possible = _may_lead(leader, status.term, status.at_ns, evidence) and _has_contact(leader, node, evidence)
-        if is_later and is_possible and not _is_replaced(leader, status.term or 0, evidence):
-            found = Leadership(True, leader, status.term)
-    return found
+        if is_later and is_possible and not _is_replaced(leader, term, evidence):
+            leadership = Leadership(True, leader, status.term)
+    return leadership
 
 
 def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
@@ -183,7 +197,10 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
     observer = evidence.observers.get(leader)
     if contact is None or leader in evidence.valid:
         return True
-    last_ns = 0 if observer is None or evidence.measurements(leader) else observer.traffic.last_ns or 0
+
+    last_ns = 0
+    if observer is not None and not evidence.measurements(leader):
+        last_ns = observer.traffic.last_ns or 0
     return contact.is_lost is False and (contact.contact_ns or 0) > last_ns + evidence.capabilities.status_period_ns
 
 
@@ -192,9 +209,10 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
 
     `reported_ns` is when a follower last reported that the term continues.
     """
-    last = next(reversed(evidence.state.leaderships), None)
+    last = evidence.last_leadership
     if last is None or last.term != term or last.leader in evidence.valid:
         return None
+
     observer = evidence.observers.get(last.leader)
     rises = evidence.state.writes.rises
     if observer is not None and observer.freshness.last_status_ns is not None:
@@ -209,6 +227,7 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
     """Return whether a member that does not report that it leads may do so, as others reported at `reported_ns`."""
     if leader not in evidence.voters:
         return False
+
     observer = evidence.observers.get(leader) or silent_servers(evidence).get(leader)
     if observer is None or (observer.is_excused and leader not in evidence.valid):
         # A follower can go on naming a dead leader for ever.
@@ -218,12 +237,14 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
         return observer.report.reported_ns < reported_ns and not (has_denied or _has_resigned(leader, term, evidence))
     if is_reported_stopped(observer):
         return False
+
     if not evidence.has_peer_reports:
         # An election that it has won since its last report counts like a commit.
         terms = filter(None, (other.report.term for other in evidence.valid.values()))
-        elected_ns = max((known.at_ns for known in terms if _term(observer) < known.value == term), default=0)
+        elected_ns = max((fact.at_ns for fact in terms if _term(observer) < fact.value == term), default=0)
         has_committed = has_committed_since(evidence, _status_missing_ns(observer)) and not is_commit_overdue(evidence)
         return has_committed or evidence.now_ns - elected_ns <= evidence.cut_off_ns
+
     # If the member stopped together with its server, the others notice that soon.
     has_ended = observer.is_refused or observer.report.stopped is not None
     return not has_ended or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns
@@ -232,18 +253,23 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
 def _status_missing_ns(observer: ObserverState) -> int:
     """Return since when a member has not reported, whatever else its server still sends."""
     last_ns = observer.freshness.last_status_ns
-    return (
-        observer.gone_ns if last_ns is None else min(observer.gone_ns, last_ns + observer.capabilities.status_period_ns)
-    )
+    if last_ns is None:
+        return observer.gone_ns
+    return min(observer.gone_ns, last_ns + observer.capabilities.status_period_ns)
 
 
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
     """Return whether a member has led this term, and has had no leader since. Its followers learn that later."""
-    last = next(reversed(evidence.state.leaderships), None)
+    last = evidence.last_leadership
     role = evidence.valid[leader].report.role
     if last is None or role is None or (last.leader, last.term) != (leader, term):
         return False
     return role.value is Role.CANDIDATE and role.at_ns > last.since_ns
+
+
+def settled_since_ns(report: MemberReport) -> EpochNs:
+    """Return since when a member has had both its role and its term. The report must have at least one of them."""
+    return max(fact.at_ns for fact in (report.role, report.term) if fact is not None)
 
 
 def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
@@ -252,5 +278,4 @@ def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
     The observer must have reported a role or a term, as all in `Evidence.valid` have.
     """
     report = observer.report
-    since_ns = max(known.at_ns for known in (report.role, report.term) if known is not None)
-    return report.has_role(Role.FOLLOWER) and report.reported_ns - since_ns >= timeout_ns
+    return report.has_role(Role.FOLLOWER) and report.reported_ns - settled_since_ns(report) >= timeout_ns

@@ -9,7 +9,7 @@ from typing import Final
 from helios_desktop.core.cluster.health.commits import is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
-from helios_desktop.core.cluster.health.leader import Leadership, stopped_voters
+from helios_desktop.core.cluster.health.leader import Leadership, settled_since_ns, stopped_voters
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.health.signs import unchanged_statuses
 from helios_desktop.core.cluster.health.witness import find_witness
@@ -56,6 +56,7 @@ class MemberFacts:
         self.evidence = evidence
         self.leadership = leadership
         self.silent = silent
+
         self.observer = evidence.observers.get(node)
         self.valid = evidence.valid.get(node)
         self.report = _NO_REPORT if self.observer is None else self.observer.report
@@ -65,9 +66,11 @@ class MemberFacts:
         self.is_leader = node == leadership.leader
         self.has_no_leader = evidence.has_no_leader(node)
         self.has_metrics = node in evidence.measured
+
         self.witness = find_witness(node, evidence, leadership)
         self.contact = evidence.contacts(self.witness).get(node)
         self.is_lost_by_witness = self.contact is not None and bool(self.contact.is_lost)
+
         self.before = evidence.state.health.members.get(node) or MemberHealth(node)
         self.was_partitioned = self.before.reachability is Reachability.PARTITIONED
         self.is_on_its_own = not evidence.has_peer_reports and self.valid is not None and bool(self.report.statuses)
@@ -103,7 +106,9 @@ class MemberFacts:
     @property
     def silent_since_ns(self) -> int | None:
         """When the last sign of a silent member arrived, or else when its connection failed."""
-        return None if self.silent is None else self.silent.last_sign_ns or self.silent.gone_ns
+        if self.silent is None:
+            return None
+        return self.silent.last_sign_ns or self.silent.gone_ns
 
     # The leader
 
@@ -131,15 +136,18 @@ class MemberFacts:
     def later_leader_ns(self) -> float:
         """Since when a term after its own has a leader, by that leader's report or commits; infinity if none has."""
         evidence = self.evidence
-        own = self.report.term
-        term, term_since_ns = (0, 0) if own is None else (own.value, own.at_ns)
+        own_term = self.report.term
+        term = 0 if own_term is None else own_term.value
         leader = evidence.valid.get(self.leadership.leader or "")
         if leader is not None and term < (self.leadership.term or 0):
             return _role_since_ns(leader.report)
+        if own_term is None:
+            return math.inf
+
         # Terms begin again in a cluster that came back empty. So only later commits count, in a term that lasts.
         terms = {observer.report.present_term for observer in evidence.valid.values()}
         commits = (rise for rise in evidence.state.writes.rises if 0 < term < rise.term and rise.term in terms)
-        return min((rise.at_ns for rise in commits if rise.at_ns >= term_since_ns), default=math.inf)
+        return min((rise.at_ns for rise in commits if rise.at_ns >= own_term.at_ns), default=math.inf)
 
     # It campaigns in vain
 
@@ -148,6 +156,7 @@ class MemberFacts:
         """It has stayed a candidate while a majority had a leader."""
         if self.valid is None or self.role is not Role.CANDIDATE:
             return False
+
         reported_ns = self.report.reported_ns
         has_lasted = reported_ns - _role_since_ns(self.report) >= self.evidence.capabilities.contact_timeout_ns
         # etcd counts all messages, also the requests for votes of a member that receives nothing.
@@ -162,10 +171,11 @@ class MemberFacts:
         since_ns = _role_since_ns(self.report)
         if self.is_lost_by_witness:
             since_ns = min(since_ns, self.contact_lost_ns)
-        last = next(reversed(self.evidence.state.outages), None)
-        if last is not None and last.is_proved:
+
+        outage = self.evidence.last_outage
+        if outage is not None and outage.is_proved:
             # While nobody could write, its role said nothing about this member.
-            return max(since_ns, last.lasted_until_ns - _PEERS_REPORT_NS)
+            return max(since_ns, outage.lasted_until_ns - _PEERS_REPORT_NS)
         return since_ns
 
     def _are_others_led(self, reported_ns: int) -> bool:
@@ -173,8 +183,7 @@ class MemberFacts:
         evidence = self.evidence
         others = (evidence.voters & evidence.valid.keys()) - {self.node}
         reports = (evidence.valid[other].report for other in others if not evidence.has_no_leader(other))
-        settled_ns = (max(known.at_ns for known in (report.role, report.term) if known) for report in reports)
-        is_majority = sum(at_ns < reported_ns - NS for at_ns in settled_ns) >= evidence.quorum
+        is_majority = sum(settled_since_ns(report) < reported_ns - NS for report in reports) >= evidence.quorum
         return is_majority and bool(self.leadership.exists)
 
     @property
@@ -221,6 +230,7 @@ class MemberFacts:
         observer = self.valid
         if contact is None or observer is None or observer.connection.opened_ns is None:
             return False
+
         has_run = self.report.reported_ns > self.contact_lost_ns + evidence.capabilities.contact_timeout_ns
         # After a pause or a partition, its own good news can come before the leader's report that it responds again.
         follows_ns = _role_since_ns(self.report) if self.role is Role.FOLLOWER else 0
@@ -233,16 +243,19 @@ class MemberFacts:
         evidence = self.evidence
         if self.contact is None:
             return False
+
         responded_ns = self.contact.contact_ns or 0
         earliest_ns = evidence.now_ns - evidence.valid[self.witness].valid_ns - evidence.paced(_CONTACT_AGE_NS)
         if self.observer is not None and self.valid is None and not self.has_metrics:
             earliest_ns = max(earliest_ns, (self.last_sign_ns or 0) + self.observer.capabilities.status_period_ns)
         if responded_ns < earliest_ns:
             return False
+
         return self._is_steady_process if evidence.capabilities.is_own_process else self._has_joined(responded_ns)
 
     def _has_joined(self, responded_ns: int) -> bool:
-        """A node knows no leader when it starts, and its next status comes seconds after it has found one."""
+        """Return whether the member has a leader, or has evidently found one by `responded_ns`."""
+        # A node knows no leader when it starts, and its next status comes seconds after it has found one.
         has_responded_since = self.status is not None and responded_ns > self.status.at_ns
         has_found_leader = has_responded_since and self.role is Role.FOLLOWER
         return has_found_leader or not self.has_no_leader
@@ -315,8 +328,9 @@ class MemberFacts:
         """It is in the term of the leader, and names no other one, as far as each is known."""
         if not self.leadership.exists or self.has_no_leader:
             return False
+        own_leader = None if self.status is None else self.status.leader
+        leaders = {own_leader, self.leadership.leader} - {None}
         terms = {self.report.present_term, self.leadership.term} - {None}
-        leaders = {self.status and self.status.leader, self.leadership.leader} - {None}
         return len(terms) <= 1 and len(leaders) <= 1
 
     # What it says about its role
@@ -341,6 +355,7 @@ class MemberFacts:
         if evidence.capabilities.is_own_process:
             # Its connections to the leader carry messages both ways or not at all.
             return status is not None and (status.leader, status.term) == (leadership.leader, leadership.term)
+
         # A follower that still gets heartbeats may be unable to send. Only the leader knows, if it reports that.
         leader = evidence.valid.get(leadership.leader or "")
         is_unchecked = leader is not None and _reports_no_contacts(leader, evidence)
@@ -373,9 +388,10 @@ class MemberFacts:
     @property
     def missing_link_report(self) -> Observation | None:
         """The metrics of a peer, if each member with metrics lacks a link for this watched member; otherwise None."""
-        if self.observer is None or (witness := _find_link_witness(self.evidence)) is None:
+        if self.observer is None:
             return None
-        return self.evidence.observers[witness].report.measured
+        witness = _find_link_witness(self.evidence)
+        return None if witness is None else self.evidence.observers[witness].report.measured
 
     @property
     def is_refusing(self) -> bool:
@@ -392,6 +408,7 @@ class MemberFacts:
         since_ns = observer.connection.since_ns or 0
         if self.joined_ns > since_ns + NS:
             return False  # it was added again since
+
         could_peers_tell = self.leadership.exists and evidence.measured
         is_likely = not (could_peers_tell or observer.is_tunnel_in_doubt) and bool(evidence.valid)
         is_lasting = evidence.now_ns - since_ns > evidence.paced(_PEERS_REPORT_NS)
@@ -413,8 +430,10 @@ class MemberFacts:
         """Another member is in a later term. A candidate can be the one that is cut off, unless this process ended."""
         evidence = self.evidence
         has_ended = self.is_refusing and evidence.capabilities.is_own_process
-        others = (other for node, other in evidence.valid.items() if has_ended or not evidence.has_no_leader(node))
-        return any((other.report.present_term or 0) > (self.report.present_term or 0) for other in others)
+        own_term = self.report.present_term or 0
+        terms = {node: observer.report.present_term or 0 for node, observer in evidence.valid.items()}
+        nodes_ahead = (node for node, term in terms.items() if term > own_term)
+        return any(has_ended or not evidence.has_no_leader(node) for node in nodes_ahead)
 
     @property
     def _has_outlived_server(self) -> bool:
@@ -446,9 +465,14 @@ def _has_missed_commits(observer: ObserverState, evidence: Evidence) -> bool:
     Without PreVote, a member that receives nothing deposes each leader before a report can show that leader.
     """
     standing = unchanged_statuses(observer.report.statuses, "commit_index")
-    stuck = list(takewhile(lambda status: status.role is Role.CANDIDATE, standing))
-    return bool(stuck) and any(
-        stuck[-1].at_ns <= rise.after_ns and NS < stuck[0].after_ns - rise.at_ns <= observer.valid_ns
+    candidate_statuses = list(takewhile(lambda status: status.role is Role.CANDIDATE, standing))
+    if not candidate_statuses:
+        return False
+
+    newest = candidate_statuses[0]
+    oldest = candidate_statuses[-1]
+    return any(
+        oldest.at_ns <= rise.after_ns and NS < newest.after_ns - rise.at_ns <= observer.valid_ns
         for rise in evidence.state.writes.rises
     )
 
@@ -457,8 +481,9 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
     """Return whether a leader never says which peers respond."""
     if leader.report.contacts is None or leader.report.role is None:
         return True
-    is_due = evidence.now_ns - leader.report.role.at_ns > leader.valid_ns
-    return is_due and all(contact.is_lost is None for contact in evidence.contacts(leader.node or "").values())
+    if evidence.now_ns - leader.report.role.at_ns <= leader.valid_ns:
+        return False  # its first report as leader is not due yet
+    return all(contact.is_lost is None for contact in evidence.contacts(leader.node or "").values())
 
 
 def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
@@ -475,8 +500,10 @@ def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
     rises = evidence.state.writes.rises
     if not (voters and rises and rises[-1].at_ns > max(lost.values())):
         return False
+
     others = map(evidence.status, evidence.voters - voters)
-    all_follow = all(status and (status.role, status.term) == (Role.FOLLOWER, rises[-1].term) for status in others)
+    term = rises[-1].term
+    all_follow = all(status is not None and status.role is Role.FOLLOWER and status.term == term for status in others)
     return all_follow or evidence.lacks_quorum_without(len(voters))
 
 
@@ -488,28 +515,30 @@ def refusing_majority(evidence: Evidence) -> list[str]:
         stopped reaching, if no member has a valid report and the rest cannot form a quorum. In any other
         case, an empty list.
     """
-    refusing = {
-        node: observer.traffic.last_ns or 0
-        for node, observer in evidence.observers.items()
-        if node in evidence.voters
-        and observer.capabilities.is_own_process
-        and observer.is_refused
-        and (not observer.is_tunnel_in_doubt or _find_link_witness(evidence) is not None)
-    }
-    if refusing.keys() == evidence.voters:
-        return sorted(refusing)
-    gone = [
-        node
-        for node, last_ns in refusing.items()
+    refusing_voters = {}
+    for node, observer in evidence.observers.items():
+        is_refusing = node in evidence.voters and observer.capabilities.is_own_process and observer.is_refused
+        if is_refusing and (not observer.is_tunnel_in_doubt or _find_link_witness(evidence) is not None):
+            refusing_voters[node] = observer
+    if refusing_voters.keys() == evidence.voters:
+        return sorted(refusing_voters)
+    if evidence.valid:
+        return []
+
+    lost_voters = []
+    for node, observer in refusing_voters.items():
         # If its peers still reached it afterwards, it refuses only the monitor.
-        if 0 < _reachable_until_ns(node, evidence) <= last_ns + evidence.paced(_PEERS_REPORT_NS)
-        and not has_slept(evidence.state, evidence.observers[node].connection.since_ns or 0)
-    ]
-    return sorted(gone) if not evidence.valid and evidence.lacks_quorum_without(len(gone)) else []
+        due_ns = (observer.traffic.last_ns or 0) + evidence.paced(_PEERS_REPORT_NS)
+        is_lost_by_peers = 0 < _reachable_until_ns(node, evidence) <= due_ns
+        if is_lost_by_peers and not has_slept(evidence.state, observer.connection.since_ns or 0):
+            lost_voters.append(node)
+    return sorted(lost_voters) if evidence.lacks_quorum_without(len(lost_voters)) else []
 
 
 def _find_link_witness(evidence: Evidence) -> str | None:
     """Return a member with metrics, if each of those lacks as many links as there are members without metrics."""
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())
-    return measured[0] if measured and all(evidence.missing_links(node) >= absent for node in measured) else None
+    if measured and all(evidence.missing_links(node) >= absent for node in measured):
+        return measured[0]
+    return None

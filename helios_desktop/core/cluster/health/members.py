@@ -33,12 +33,12 @@ def forget_old_changes(state: ClusterState) -> ClusterState:
 
     A "dropped" change is kept for as long as its node is in `state.members`.
     """
-    kept = tuple(
+    changes = tuple(
         change
         for change in state.changes
         if state.now_ns - change.at_ns <= KEPT_CHANGES_NS or (change.kind == "dropped" and change.node in state.members)
     )
-    return state if len(kept) == len(state.changes) else replace(state, changes=kept)
+    return state if len(changes) == len(state.changes) else replace(state, changes=changes)
 
 
 def after_peer_change(state: ClusterState, change: PeerChange, observation: Observation) -> ClusterState:
@@ -58,6 +58,7 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
         members = {other: member for other, member in members.items() if other != node}
     else:
         return state
+
     at_ns = observation.received_ns
     return with_change(_with_members(state, members), MemberChange(kind, node, at_ns, at_ns))
 
@@ -79,32 +80,41 @@ def after_member_list(
     Returns:
         The new state, and the changes that no push has reported.
     """
-    listed = _listed(after)
-    earlier = _listed(before) if before.node == after.node else None
-    if listed is None:
+    new_list = _listed(after)
+    old_list = _listed(before) if before.node == after.node else None
+    if new_list is None:
         return state, []
     # The usual case. A member without an id also takes details from its role.
-    if listed == state.members and not state.changes and all(member.member_id for member in listed.values()):
+    if new_list == state.members and not state.changes and all(member.member_id for member in new_list.values()):
         return state, []
-    is_leader = after.report.has_role(Role.LEADER) and (after.report.present_term or 0) >= (state.term or 0)
-    has_changed = earlier is not None and earlier != listed
-    learners = _learner_ids(state.members) & _learner_ids(earlier or {})
-    state = _with_details(state, listed, after, is_current=is_leader or has_changed)
-    learners -= _learner_ids(state.members)
-    promoted = [PeerChange(node, "promoted") for node, member in state.members.items() if member.member_id in learners]
-    lists = _Lists(after, _renamed(listed, state), earlier and _renamed(earlier, state), is_leader)
+
+    is_in_latest_term = (after.report.present_term or 0) >= (state.term or 0)
+    is_leader = after.report.has_role(Role.LEADER) and is_in_latest_term
+    has_changed = old_list is not None and old_list != new_list
+
+    old_learner_ids = _learner_ids(state.members) & _learner_ids(old_list or {})
+    state = _with_details(state, new_list, after, is_current=is_leader or has_changed)
+    promoted_ids = old_learner_ids - _learner_ids(state.members)
+    promotions = [
+        PeerChange(node, "promoted") for node, member in state.members.items() if member.member_id in promoted_ids
+    ]
+
+    if old_list is not None:
+        old_list = _renamed(old_list, state)
+    lists = _Lists(after, _renamed(new_list, state), old_list, is_leader)
     added, missing = _differences(state, lists)
     state, removed = _confirm_removals(state, lists, added, missing)
     members = {node: member for node, member in state.members.items() if node not in removed}
     members |= {node: lists.present[node] for node in added}
     if not (added or removed) or len(members) > MAX_MEMBERS:
-        return state, promoted
+        return state, promotions
+
     state = _with_members(state, members)
     changes = _seen_changes(lists, added, removed)
     for change in changes:
         after_ns = before.report.reported_ns
         state = with_change(state, MemberChange(change.event_type, change.peer_id, after_ns, state.now_ns))
-    return state, promoted + changes
+    return state, promotions + changes
 
 
 class _Lists(NamedTuple):
@@ -118,22 +128,26 @@ class _Lists(NamedTuple):
 
 def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]]:
     """Return the members that a list adds to the known ones, and those that it leaves out."""
-    known = state.members.keys()
-    listed = lists.present.keys()
+    known_nodes = state.members.keys()
+    listed_nodes = lists.present.keys()
     earlier = lists.earlier
-    if lists.is_leader or not known:
-        added = listed - known
-        missing = known - listed
+    if lists.is_leader or not known_nodes:
+        added = listed_nodes - known_nodes
+        missing = known_nodes - listed_nodes
     elif earlier is not None:
-        added = listed - earlier.keys() - known
-        missing = (earlier.keys() - listed) & known
+        added = listed_nodes - earlier.keys() - known_nodes
+        missing = (earlier.keys() - listed_nodes) & known_nodes
     else:
-        added = set() if state.health.leader else listed - known
+        added = set() if state.health.leader else listed_nodes - known_nodes
         missing = set()
+
     # Another member may have applied a change a moment earlier.
     since_ns = state.now_ns - lists.observer.valid_ns
-    just_changed = {change.node for change in state.changes if change.at_ns > since_ns and change.kind in _CHANGES}
-    outdated = {node for node in just_changed if earlier is None or (node in earlier) == (node in listed)}
+    recent_changes = (change for change in state.changes if change.at_ns > since_ns)
+    outdated = {change.node for change in recent_changes if change.kind in _CHANGES}
+    if earlier is not None:
+        own_changes = earlier.keys() ^ listed_nodes
+        outdated -= own_changes
     return added - outdated, missing - outdated
 
 
@@ -142,8 +156,12 @@ def _confirm_removals(
 ) -> tuple[ClusterState, set[str]]:
     """Return the state with its marks of dropped members, and which of the missing members count as removed."""
     if lists.is_leader:
-        kept = tuple(change for change in state.changes if change.kind != "dropped" or change.node not in lists.present)
-        state = state if kept == state.changes else replace(state, changes=kept)
+        changes = tuple(
+            change for change in state.changes if change.kind != "dropped" or change.node not in lists.present
+        )
+        if changes != state.changes:
+            state = replace(state, changes=changes)
+
     if not missing or _lead_themselves(state, missing, lists.observer):
         return state, set()
     is_forced = len(missing) > 1 and not added and not _is_agreed(state, lists.present)
@@ -152,12 +170,15 @@ def _confirm_removals(
 
 def _seen_changes(lists: _Lists, added: set[str], removed: set[str]) -> list[PeerChange]:
     """Return the changes that the observer's own lists show. The rest only corrects what the monitor knew."""
-    observer, listed, earlier, is_leader = lists
+    earlier = lists.earlier
+    present = lists.present
     if earlier is None:
         return []
-    changes = [PeerChange(node, "added", listed[node].address or None) for node in sorted(added - earlier.keys())]
-    if observer.capabilities.is_own_process or earlier != listed:
-        changes += [PeerChange(node, "removed") for node in sorted(removed) if is_leader or node in earlier]
+
+    changes = [PeerChange(node, "added", present[node].address or None) for node in sorted(added - earlier.keys())]
+    if lists.observer.capabilities.is_own_process or earlier != present:
+        removals = removed if lists.is_leader else removed & earlier.keys()
+        changes += [PeerChange(node, "removed") for node in sorted(removals)]
     return changes
 
 
@@ -181,29 +202,40 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
     """Take new names, addresses and roles from a list. An etcd member gets its name when it first starts."""
-    names = {member.member_id: member for member in listed.values() if member.member_id}
+    by_member_id = {member.member_id: member for member in listed.values() if member.member_id}
     members = {}
     changes = state.changes
     incidents = state.open_incidents
     spans = state.role_spans
-    for node, known in state.members.items():
-        new = names.get(known.member_id) or listed.get(node) or known
-        if new.is_started < known.is_started or (not is_current and new.is_started == known.is_started):
-            new = replace(known, address=known.address or new.address)
-        # A voter never becomes a learner again, so such a list is from before its promotion.
-        is_voter = known.is_learner is False and known.member_id and known.member_id == new.member_id
-        is_learner = known.is_learner if new.is_learner is None or is_voter else new.is_learner
+
+    for node, old in state.members.items():
+        entry = by_member_id.get(old.member_id) or listed.get(node) or old
+        new = _updated_member(old, entry, is_current=is_current)
         role = observer.report.role
         if node == observer.node and role is not None and role.value is not Role.UNKNOWN and not new.member_id:
-            is_learner = role.value is Role.LEARNER
-        members[new.id] = replace(new, address=new.address or known.address, is_learner=is_learner)
+            new = replace(new, is_learner=role.value is Role.LEARNER)
+        members[new.id] = new
+
         if new.id != node:
             spans = rename_role_spans(spans, node, new.id)
             changes = tuple(replace(change, node=new.id) if change.node == node else change for change in changes)
             incidents = tuple(_with_name(incident, node, new.id) for incident in incidents)
+
     if members == state.members:
         return state
     return replace(_with_members(state, members), changes=changes, open_incidents=incidents, role_spans=spans)
+
+
+def _updated_member(old: ListedMember, new: ListedMember, *, is_current: bool) -> ListedMember:
+    """Merge two entries about one member. The one in which it has started wins; in a tie, `new` if it `is_current`."""
+    is_newer = is_current if new.is_started == old.is_started else new.is_started
+    if not is_newer:
+        return replace(old, address=old.address or new.address)
+
+    # A voter never becomes a learner again, so such a list is from before its promotion.
+    is_voter = old.is_learner is False and old.member_id and old.member_id == new.member_id
+    is_learner = old.is_learner if new.is_learner is None or is_voter else new.is_learner
+    return replace(new, address=new.address or old.address, is_learner=is_learner)
 
 
 def _with_name(incident: Incident, old: str, new: str) -> Incident:
@@ -214,23 +246,25 @@ def _with_name(incident: Incident, old: str, new: str) -> Incident:
 
 def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
     """Return whether members that a list leaves out still have a leader among them: there are two clusters."""
-    leaders = (
-        observer.node
-        if observer.report.has_role(Role.LEADER)
-        else observer.report.status and observer.report.status.value.leader
-        for observer in state.observers.values()
-        if observer.node in removed and not observer.freshness.is_stale and observer is not lister
-    )
-    return any(leader in removed for leader in leaders)
+    for observer in state.observers.values():
+        if observer.node not in removed or observer.freshness.is_stale or observer is lister:
+            continue
+        status = observer.report.status
+        follows_removed = status is not None and status.value.leader in removed
+        if follows_removed or observer.report.has_role(Role.LEADER):
+            return True
+    return False
 
 
 def _is_agreed(state: ClusterState, listed: Members) -> bool:
     """Return whether a quorum of the known voters has this list."""
     voters = {node for node, member in state.members.items() if not member.is_learner}
-    agreeing = {
-        observer.node for observer in state.observers.values() if (_listed(observer) or {}).keys() == listed.keys()
-    }
-    return len(agreeing & voters) >= quorum_of(len(voters))
+    supporters = set()
+    for observer in state.observers.values():
+        own_list = _listed(observer) or {}
+        if own_list.keys() == listed.keys():
+            supporters.add(observer.node)
+    return len(supporters & voters) >= quorum_of(len(voters))
 
 
 def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:

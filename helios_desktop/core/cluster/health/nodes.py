@@ -29,24 +29,26 @@ def collect_nodes(
         members: The health of each member, by id. A lost member does not keep its last known lag.
     """
     state = evidence.state
-    nodes = {}
     observers = observers_by_node(state.observers.values())
-    of_leader = evidence.valid[leader].report if leader is not None and leader in evidence.valid else MemberReport()
-    for node, listed in state.members.items():
-        known = state.nodes.get(node)
-        observer = observers.get(node)
-        found = NodeState(node, listed.address, listed.member_id)
-        if observer is not None:
-            found = _with_own_figures(found, observer, state.role_spans.get(node, ()))
-        if node != leader and of_leader.status is not None:
-            lag, lag_ns = _lag(node, evidence, of_leader)
-            if lag is None and known is not None and not members[node].is_lost:
-                lag = known.lag
-                lag_ns = known.lag_ns
-            latency = _round_trips(node, of_leader)
-            latency_ns = None if latency is None or of_leader.latency is None else of_leader.latency.at_ns
-            found = replace(found, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
-        nodes[node] = known if known is not None and known == found else found
+    leader_report = evidence.valid[leader].report if leader in evidence.valid else MemberReport()
+
+    nodes = {}
+    for node, member in state.members.items():
+        old = state.nodes.get(node)
+        new = NodeState(node, member.address, member.member_id)
+        if node in observers:
+            new = _with_own_figures(new, observers[node], state.role_spans.get(node, ()))
+
+        if node != leader and leader_report.status is not None:
+            lag, lag_ns = _lag(node, evidence, leader_report)
+            if lag is None and old is not None and not members[node].is_lost:
+                lag = old.lag
+                lag_ns = old.lag_ns
+            latency = _round_trips(node, leader_report)
+            latency_ns = None if latency is None or leader_report.latency is None else leader_report.latency.at_ns
+            new = replace(new, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
+        nodes[node] = old if old is not None and old == new else new
+
     return state.nodes if nodes == state.nodes else nodes
 
 
@@ -80,39 +82,43 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
     status = report.status
     if uptime is None or status is None:
         return False
-    later = takewhile(lambda span: span.since_ns >= uptime.at_ns, reversed(roles))
-    if any(span.reachability in LOST and span.since_ns < status.at_ns for span in later):
+
+    later_spans = takewhile(lambda span: span.since_ns >= uptime.at_ns, reversed(roles))
+    if any(span.reachability in LOST and span.since_ns < status.at_ns for span in later_spans):
         return True
     return uptime.observation.epoch < status.observation.epoch and status.at_ns - uptime.at_ns > _UPTIME_DUE_NS
 
 
-def _lag(node: str, evidence: Evidence, of_leader: MemberReport) -> tuple[int | None, int | None]:
+def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
     """Return how many committed entries the member is missing, and when that was reported.
 
     The lag follows from the leader's match index, or from a status of the member that is not older than the leader's.
     """
-    leader = evidence.status(of_leader.node or "")
-    own = evidence.status(node)
-    if leader is None or leader.commit_index is None:
+    leader_status = evidence.status(leader_report.node or "")
+    own_status = evidence.status(node)
+    if leader_status is None or leader_status.commit_index is None:
         return None, None
-    if node in leader.match_indices:
-        return max(0, leader.commit_index - leader.match_indices[node]), leader.at_ns
-    if own is None:
-        index = None
-    elif own.applied_index is None:
-        index = own.commit_index
-    else:
-        index = own.applied_index
-    if own is None or index is None or leader.at_ns - own.at_ns > SAME_PERIOD_NS:
+    if node in leader_status.match_indices:
+        return max(0, leader_status.commit_index - leader_status.match_indices[node]), leader_status.at_ns
+
+    if own_status is None or leader_status.at_ns - own_status.at_ns > SAME_PERIOD_NS:
         return None, None
-    return max(0, leader.commit_index - index), max(own.at_ns, leader.at_ns)
+    index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
+    if index is None:
+        return None, None
+    return max(0, leader_status.commit_index - index), max(own_status.at_ns, leader_status.at_ns)
 
 
-def _round_trips(node: str, of_leader: MemberReport) -> Stats | None:
-    latency = of_leader.latency
-    role = of_leader.role
+def _round_trips(node: str, leader_report: MemberReport) -> Stats | None:
+    latency = leader_report.latency
+    role = leader_report.role
     if latency is None or role is None or latency.at_ns < role.at_ns:
         return None  # from before it became leader
-    measured = (latency.value.peers or {}).get(node)
-    found = () if measured is None else (measured.append_entries, measured.aggregated)
-    return next((stats for stats in found if stats is not None and stats.count), None)
+
+    peer_latency = (latency.value.peers or {}).get(node)
+    if peer_latency is None:
+        return None
+    for stats in (peer_latency.append_entries, peer_latency.aggregated):
+        if stats is not None and stats.count:
+            return stats
+    return None

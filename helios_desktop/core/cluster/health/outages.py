@@ -61,7 +61,9 @@ class _Facts:
         self.state = evidence.state
         self.now_ns = evidence.now_ns
         self.period_ns = evidence.capabilities.status_period_ns
-        self.history, self.rises = self.state.writes, self.state.writes.rises
+        self.history = self.state.writes
+        self.rises = self.history.rises
+
         self.previous_end_ns = (self.state.outages[-1].ended_ns or 0) if self.state.outages else 0
         self.is_unproved = verdict.name == "blocked_here" or verdict.is_probably_stopped
         self.is_down = verdict.writes is Writes.STOPPED or self.is_unproved or leadership.exists is False
@@ -91,13 +93,18 @@ class _Facts:
     @property
     def old_rises(self) -> list[Rise]:
         """The writes before the election of `new_term`; all of them if there was none."""
-        return [rise for rise in self.rises if not 0 < self.new_term <= rise.term]
+        if self.new_term > 0:
+            return [rise for rise in self.rises if rise.term < self.new_term]
+        return list(self.rises)
 
     @property
     def not_before_ns(self) -> int:
         """The earliest start of a new outage: the last proof that writes worked, or of another outage; 0 for none."""
-        proofs_ns = [rise.after_ns for rise in self.old_rises[-1:]]
-        proofs_ns += (outage.lasted_until_ns for outage in self.state.outages[-1:])
+        proofs_ns = []
+        if self.old_rises:
+            proofs_ns.append(self.old_rises[-1].after_ns)
+        if self.state.outages:
+            proofs_ns.append(self.state.outages[-1].lasted_until_ns)
         # A majority still responds while writes are stalled, so that only dates the loss of the leader.
         if self.is_leaderless:
             proofs_ns.append(self.history.led_ns)
@@ -156,11 +163,13 @@ def update_outages(
         outage = _begin(facts).after(outages)
     else:
         return outages
+
     if facts.is_leaderless:
         outage = replace(outage, is_leaderless=True)
     updated = _extend(outage, facts) if facts.is_down else _end(outage, facts)
     if _has_late_write(outage, facts) and updated.ended_ns is None:
         updated = _beginning_after(updated, facts.rises[-1])
+
     may_be_over = updated.ended_ns is None and not facts.is_in_verdict
     return (*earlier[1 - MAX_SPANS :], replace(updated, may_be_over=may_be_over))
 
@@ -181,14 +190,15 @@ def _extend(outage: Outage, facts: _Facts) -> Outage:
     until_ns = max(outage.lasted_until_ns, facts.down_until_ns)
     is_long = until_ns - outage.began_ns[1] >= 2 * facts.evidence.paced(STOPPED_NS)
     has_kept_leader = bool(facts.leadership.exists) and is_long and not outage.is_leaderless
-    return replace(
-        _with_observed(outage, facts) if facts.is_unproved else outage,
+    extended = replace(
+        outage,
         lasted_until_ns=until_ns,
         certainty=_certainty(outage, facts),
         had_leader=outage.had_leader or has_kept_leader,
         is_refused=outage.is_refused or facts.verdict.is_refused,
         is_unapplied=outage.is_unapplied or facts.has_leader_backlog,
     )
+    return _with_observed(extended, facts) if facts.is_unproved else extended
 
 
 def _end(outage: Outage, facts: _Facts) -> Outage:
@@ -231,11 +241,12 @@ def _find_election(facts: _Facts, *, is_elected: bool) -> int:
         term = facts.rises[-1].term
     else:
         return 0
-    before = [rise for rise in facts.rises if rise.term < term]
-    after = facts.rises[len(before) :]
-    is_in_last_outage = after and after[0].at_ns <= facts.previous_end_ns
+
+    old_rises = [rise for rise in facts.rises if rise.term < term]
+    new_rises = facts.rises[len(old_rises) :]
+    is_in_last_outage = new_rises and new_rises[0].at_ns <= facts.previous_end_ns
     has_just_ended = facts.now_ns - facts.previous_end_ns <= facts.period_ns
-    has_ended_last_outage = has_just_ended and before and before[-1].at_ns < facts.previous_end_ns
+    has_ended_last_outage = has_just_ended and old_rises and old_rises[-1].at_ns < facts.previous_end_ns
     return 0 if is_in_last_outage or has_ended_last_outage else term
 
 
@@ -243,13 +254,16 @@ def _do_commits_show_election(facts: _Facts) -> bool:
     """Return whether no member names a leader, but writes in an old and in a new term enclose an election."""
     if facts.leadership.leader is not None or not facts.rises:
         return False
+
     term = facts.rises[-1].term
-    led_term = max((span.term or 0 for span in facts.state.leaderships[-1:]), default=0)
+    last_leadership = facts.evidence.last_leadership
+    led_term = 0 if last_leadership is None else last_leadership.term or 0
     if term <= max(facts.rises[0].term, led_term):
         return False
-    before = [rise for rise in facts.rises if rise.term < term]
-    old_ns = before[-1].at_ns
-    new_ns = facts.rises[len(before)].at_ns
+
+    old_rises = [rise for rise in facts.rises if rise.term < term]
+    old_ns = old_rises[-1].at_ns
+    new_ns = facts.rises[len(old_rises)].at_ns
     return new_ns - old_ns <= _MAX_UNSEEN_NS
 
 
@@ -259,11 +273,14 @@ def _do_commits_show_election(facts: _Facts) -> bool:
 def _begin_with_silence(facts: _Facts) -> Outage:
     """Return an outage that begins when too many members were gone, or at the last write of a busy cluster."""
     silent_ns = facts.verdict.silent_ns
-    earliest_ns = silent_ns - facts.period_ns
-    latest_ns = silent_ns
-    if was_busy := was_busy_at(facts.evidence, silent_ns):
+    was_busy = was_busy_at(facts.evidence, silent_ns)
+    if was_busy:
         earliest_ns = facts.rises[-1].after_ns
         latest_ns = facts.rises[-1].at_ns
+    else:
+        earliest_ns = silent_ns - facts.period_ns
+        latest_ns = silent_ns
+
     recent_writes = sum(rise.at_ns > silent_ns - MAX_GAP_NS for rise in facts.rises)
     was_writing = was_busy or recent_writes >= _REGULAR_WRITES
     return Outage(
@@ -278,13 +295,15 @@ def _begins_with_last_write(facts: _Facts) -> bool:
     """Return whether the cluster was busy until the outage, so that its last write dates the start."""
     if not is_busy(facts.evidence, facts.old_rises):
         return False
-    last = facts.old_rises[-1]
+
+    last_write = facts.old_rises[-1]
     blocked_ns = facts.evidence.paced(BLOCKED_NS)
-    is_known_as_last = bool(facts.new_term) or _is_followed_by_pause(last, facts)
-    was_watched_since = last.at_ns >= max(facts.previous_end_ns, facts.blind_until_ns, facts.history.since_ns)
+    is_known_as_last = bool(facts.new_term) or _is_followed_by_pause(last_write, facts)
+    was_watched_since = last_write.at_ns >= max(facts.previous_end_ns, facts.blind_until_ns, facts.history.since_ns)
+
     # If the cluster could still write well after that, its clients had paused first. A stall takes a while to be found.
     could_write_ns = facts.history.led_ns if facts.is_leaderless else facts.now_ns - 3 * blocked_ns
-    have_clients_paused = could_write_ns - last.at_ns > blocked_ns
+    have_clients_paused = could_write_ns - last_write.at_ns > blocked_ns
     return is_known_as_last and was_watched_since and not have_clients_paused
 
 
@@ -361,15 +380,17 @@ def _is_crawling(outage: Outage, facts: _Facts) -> bool:
     """
 
     def applied_by(node: str, at_ns: int) -> int:
-        statuses = statuses_of(facts.evidence, node)
-        return max((status.applied_index or 0 for status in statuses if status.after_ns <= at_ns), default=0)
+        statuses = (status for status in statuses_of(facts.evidence, node) if status.after_ns <= at_ns)
+        return max((status.applied_index or 0 for status in statuses), default=0)
 
-    since = (applied_by(node, facts.now_ns) - applied_by(node, outage.lasted_until_ns) for node in facts.evidence.valid)
-    return outage.is_unapplied and all(applied <= 1 for applied in since)
+    applied_counts = (
+        applied_by(node, facts.now_ns) - applied_by(node, outage.lasted_until_ns) for node in facts.evidence.valid
+    )
+    return outage.is_unapplied and all(count <= 1 for count in applied_counts)
 
 
 def _first_write_after(outage: Outage, facts: _Facts) -> Rise | None:
-    # Not one in the poll that still showed the outage: a full database accepts deletions.
+    # A write in the poll that still showed the outage does not count: a full database accepts deletions.
     after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns[1])
     return next((rise for rise in facts.rises if rise.at_ns > after_ns), None)
 
@@ -396,8 +417,9 @@ def _election_until_ns(since_ns: int, rise: Rise, facts: _Facts) -> int:
     is_longer_than_election = elected_ns - since_ns > ELECTION_NS + facts.period_ns
     if is_longer_than_election or not _shows_pause_of_all(rise, facts):
         return 0
-    waiting = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
-    until_ns = min(rise.after_ns, max((status.after_ns for status in waiting), default=0))
+
+    proofs = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
+    until_ns = min(rise.after_ns, max((status.after_ns for status in proofs), default=0))
     return until_ns if until_ns - since_ns >= facts.least_pause_ns else 0
 
 
@@ -407,6 +429,7 @@ def _shows_pause_of_all(rise: Rise, facts: _Facts) -> bool:
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
     if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid.keys()))):
         return True
+
     progress = [other.progress for other in facts.rises[: facts.rises.index(rise) + 1]]
     *usual_steps, last_step = (after - before for before, after in pairwise(progress))
     return last_step <= max(usual_steps, default=0) + 1
@@ -423,8 +446,8 @@ def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
     if leader is None or leader in facts.verdict.blocked:
         return False
     # The last status of a dead leader still counts as valid until an attempt to connect to it has failed.
-    own = facts.evidence.valid.get(leader)
-    is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < facts.now_ns
+    observer = facts.evidence.valid.get(leader)
+    is_outdated = observer is not None and observer.report.reported_ns < outage.began_ns[1] < facts.now_ns
     return not is_outdated
 
 
@@ -439,8 +462,6 @@ def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
 
 def _is_followed_for_long(outage: Outage, facts: _Facts) -> bool:
     """Return whether a member has become a follower since, and stayed one. Without a leader, it would campaign."""
-    return any(
-        is_steady_follower(observer, 3 * ELECTION_NS) and observer.report.role.at_ns > outage.began_ns[1]
-        for observer in facts.evidence.valid.values()
-        if observer.report.role is not None
-    )
+    observers = facts.evidence.valid.values()
+    roles = (observer.report.role for observer in observers if is_steady_follower(observer, 3 * ELECTION_NS))
+    return any(role.at_ns > outage.began_ns[1] for role in roles if role is not None)

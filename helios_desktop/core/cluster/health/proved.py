@@ -31,21 +31,22 @@ def assess_from_logs(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHe
     conditions = [condition for of_cause in evidence.conditions.values() for condition in of_cause]
     losses = {node: condition for condition in conditions if condition.is_lost for node in condition.nodes}
     outages = [condition.outage for condition in conditions if condition.outage is not None]
-    leadership = _find_leadership(evidence, losses, next((outage for outage in outages if outage.is_leaderless), None))
+    election = next((outage for outage in outages if outage.is_leaderless), None)
+    leadership = _find_leadership(evidence, losses, election)
+
     members = {}
     for node, listed in evidence.state.members.items():
         member = _assess(node, evidence, leadership, losses.get(node))
         members[node] = replace(member, role=Role.LEARNER) if listed.is_learner else member
-    stops = [
-        condition.outage
-        for condition in conditions
-        if condition.outage and condition.outage.is_proved and condition.severity > Severity.NOTICE
-    ]
-    verdict = WriteVerdict(text="The logs do not show whether writes work.")
+
+    serious_outages = (condition.outage for condition in conditions if condition.severity > Severity.NOTICE)
+    stops = [outage for outage in serious_outages if outage is not None and outage.is_proved]
     if any(outage.is_refused for outage in stops):
         verdict = WriteVerdict("refused", Writes.STOPPED, "Writes are refused.")
     elif stops and leadership.leader is None:
         verdict = WriteVerdict("no_leader", Writes.STOPPED, "Writes are stopped.")
+    else:
+        verdict = WriteVerdict(text="The logs do not show whether writes work.")
     return leadership, members, verdict
 
 
@@ -53,17 +54,21 @@ def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], 
     """Return the latest leader that a member names, unless it is lost or knows that it no longer leads."""
     if outage is not None and (outage.ended_ns is None or evidence.now_ns < outage.lasted_until_ns):
         return Leadership(False if outage.is_proved else None)
+
     # What was said before an outage is about the leader that was lost.
     since_ns = 0 if outage is None else outage.began_ns[1]
-    last = next(reversed(evidence.state.leaderships), LeadershipSpan("", 0, 0))
-    named = [
-        (status.term or 0, status.leader)
-        for node in evidence.valid.keys() - losses.keys()
-        if (status := evidence.status(node)) and status.leader and status.at_ns >= since_ns
+    last = evidence.last_leadership or LeadershipSpan("", 0, 0)
+    named_leaders = []
+    for node in evidence.valid.keys() - losses.keys():
+        status = evidence.status(node)
+        if status is None or not status.leader or status.at_ns < since_ns:
+            continue
+        term = status.term or 0
         # A member can miss an election. Only a later line shows that the term fell.
-        if (status.term or 0) >= (last.term or 0) or status.at_ns > last.since_ns
-    ]
-    term, leader = max(named, default=(0, ""))
+        if term >= (last.term or 0) or status.at_ns > last.since_ns:
+            named_leaders.append((term, status.leader))
+
+    term, leader = max(named_leaders, default=(0, ""))
     if leader not in evidence.state.members or leader in losses or _denies_leading(evidence.status(leader), term, last):
         return Leadership()
     return Leadership(True, leader, term or None)
@@ -83,29 +88,28 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
     status = evidence.status(node)
     role: Role = Role.UNKNOWN if status is None or status.role is Role.LEADER else status.role
     if loss is not None:
-        reason = Reason.of_member(node, "is not taking part in Raft", Health.DEGRADED, next(iter(loss.evidence), None))
+        first_line = loss.evidence[0] if loss.evidence else None
+        reason = Reason.of_member(node, "is not taking part in Raft", Health.DEGRADED, first_line)
         if loss.cause == "partitioned":
-            return MemberHealth(node, role, Reachability.PARTITIONED, reason, loss.since_ns)
-        return MemberHealth(
-            id=node, role=Role.UNKNOWN, reachability=Reachability.UNREACHABLE, reason=reason, since_ns=loss.since_ns
-        )
+            return MemberHealth(node, role, Reachability.PARTITIONED, reason, since_ns=loss.since_ns)
+        return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, since_ns=loss.since_ns)
+
     reachability = Reachability.UNKNOWN
-    level = Health.UNKNOWN
     if node == leadership.leader:
         role = Role.LEADER
         text = f"is leader in term {leadership.term}"
         reachability = Reachability.REACHABLE
-        level = Health.HEALTHY
     elif status is None:
         text = "has no log for this time"
     elif status.leader and (status.leader, status.term) == (leadership.leader, leadership.term):
         text = f"follows {status.leader}"
         reachability = Reachability.REACHABLE
-        level = Health.HEALTHY
     elif status.role is Role.UNKNOWN:
         text = "has not logged its role"
     else:
         text = "has no leader" if status.leader is None else "has not logged a leader change yet"
+
+    level = Health.HEALTHY if reachability is Reachability.REACHABLE else Health.UNKNOWN
     shown_by = None if status is None else evidence.valid[node].report.last_report
     return MemberHealth(node, role, reachability, Reason.of_member(node, text, level, shown_by))
 
@@ -116,18 +120,23 @@ def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
     The outages that the source has proved are merged into those of `evidence.state`. An outage that still lasts at that
     time has no end time, even if the log already contains the end.
     """
-    known = evidence.state.outages
-    now_ns = evidence.now_ns
     outages = (condition.outage for of_cause in evidence.conditions.values() for condition in of_cause)
-    present = {outage_key(outage): outage for outage in outages if outage is not None}
-    if not present and all(outage.ended_ns is not None for outage in known[-_MAX_OVERLAPPING:]):
-        return known
-    updated = {outage_key(outage): outage for outage in known[-_MAX_OVERLAPPING:]}
-    for key, outage in present.items():
-        is_over = outage.ended_ns is not None and outage.ended_ns <= now_ns
-        lasted_until_ns = now_ns if outage.ended_ns is None else min(outage.lasted_until_ns, now_ns)
-        updated[key] = outage if is_over else replace(outage, lasted_until_ns=lasted_until_ns, ended_ns=None)
-    return (*known[:-_MAX_OVERLAPPING], *updated.values())[-MAX_SPANS:]
+    source_outages = {outage_key(outage): outage for outage in outages if outage is not None}
+    history = evidence.state.outages
+    recent_outages = history[-_MAX_OVERLAPPING:]
+    if not source_outages and all(outage.ended_ns is not None for outage in recent_outages):
+        return history
+
+    now_ns = evidence.now_ns
+    by_key = {outage_key(outage): outage for outage in recent_outages}
+    for key, outage in source_outages.items():
+        if outage.ended_ns is None:
+            by_key[key] = replace(outage, lasted_until_ns=now_ns)
+        elif outage.ended_ns > now_ns:
+            by_key[key] = replace(outage, lasted_until_ns=min(outage.lasted_until_ns, now_ns), ended_ns=None)
+        else:
+            by_key[key] = outage
+    return (*history[:-_MAX_OVERLAPPING], *by_key.values())[-MAX_SPANS:]
 
 
 def outage_key(outage: Outage) -> tuple[object, ...]:

@@ -21,14 +21,16 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     Unlike `assess_member`, this keeps a member lost until a report shows that it is back, or no such report can arrive.
     """
     silent = silent_servers(evidence)
-    found = {
+    present_verdicts = {
         node: assess_member(MemberFacts(node, evidence, leadership, silent.get(node)))
         for node in evidence.state.members
     }
-    members = {node: _keep_lost(member, evidence) for node, member in found.items()}
+
+    members = {node: _keep_lost(member, evidence) for node, member in present_verdicts.items()}
     lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}
     if is_any_back(lost, evidence):
-        members = {node: members[node] if member.is_lost else member for node, member in found.items()}
+        members = {node: members[node] if member.is_lost else member for node, member in present_verdicts.items()}
+
     for node, member in members.items():
         if member.is_lost and _is_lost_from_start(node, evidence):
             members[node] = replace(member, is_begin_seen=False)
@@ -65,22 +67,28 @@ def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) 
         return False
     if member.reachability is Reachability.REACHABLE:
         return _checked_ns(member) < _checked_ns(lost)
+
     observer = evidence.valid.get(member.id)
-    is_back = observer is not None and (observer.freshness.steady_ns or 0) > (lost.since_ns or 0)
-    follows_nobody = observer is not None and not observer.report.has_role(Role.FOLLOWER)
-    is_still_silent = member.since_ns is not None or evidence.capabilities.is_own_process or follows_nobody
-    return is_still_silent and not is_back
+    if observer is not None:
+        if (observer.freshness.steady_ns or 0) > (lost.since_ns or 0):
+            return False  # it is back
+        if not observer.report.has_role(Role.FOLLOWER):
+            return True
+    is_still_silent = member.since_ns is not None
+    return is_still_silent or evidence.capabilities.is_own_process
 
 
 def _checked_ns(member: MemberHealth) -> int:
     """Return the time of the report that shows a member's state; 0 if there is none."""
-    return member.absent_ns or (member.reason and member.reason.at_ns) or 0
+    reason_ns = None if member.reason is None else member.reason.at_ns
+    return member.absent_ns or reason_ns or 0
 
 
 def _is_lost_from_start(node: str, evidence: Evidence) -> bool:
     """Return whether the member was there before the monitor, and has never been seen to take part."""
     state = evidence.state
-    if (before := state.health.members.get(node)) is not None and before.is_lost:
+    before = state.health.members.get(node)
+    if before is not None and before.is_lost:
         return not before.is_begin_seen
     is_older = not evidence.has_joined(node, evidence.now_ns)
     return is_older and all(span.reachability is not Reachability.REACHABLE for span in state.role_spans.get(node, ()))

@@ -79,10 +79,10 @@ CASES: Final = (
     ),
     # --- The leader
     Case(
-        "unanswered_leader",
-        lambda m: m.is_unanswered_leader and m.has_several_followers,
-        _PARTITIONED,
-        _UNANSWERED,
+        name="unanswered_leader",
+        holds=lambda m: m.is_unanswered_leader and m.has_several_followers,
+        reachability=_PARTITIONED,
+        text=_UNANSWERED,
         since_ns=lambda m: m.last_write_ns,
         may_hang=True,
     ),
@@ -96,20 +96,24 @@ CASES: Final = (
     ),
     # --- Its own server reports a loss
     Case(
-        "reported_stopped",
-        lambda m: m.observer and is_reported_stopped(m.observer),
-        _UNREACHABLE,
-        "is down, according to its own gateway",
+        name="reported_stopped",
+        holds=lambda m: m.observer and is_reported_stopped(m.observer),
+        reachability=_UNREACHABLE,
+        text="is down, according to its own gateway",
         since_ns=lambda m: m.report.reported_ns,
     ),
     Case(
-        "isolated", lambda m: m.is_isolated_candidate, _PARTITIONED, _LEFT_OUT, since_ns=lambda m: m.isolated_since_ns
+        name="isolated",
+        holds=lambda m: m.is_isolated_candidate,
+        reachability=_PARTITIONED,
+        text=_LEFT_OUT,
+        since_ns=lambda m: m.isolated_since_ns,
     ),
     Case(
-        "still_cut_off",
-        lambda m: m.was_partitioned and not m.leadership.exists and m.reaches_no_peer,
-        _PARTITIONED,
-        "is running, but is still cut off",
+        name="still_cut_off",
+        holds=lambda m: m.was_partitioned and not m.leadership.exists and m.reaches_no_peer,
+        reachability=_PARTITIONED,
+        text="is running, but is still cut off",
     ),
     # --- A witness reports on it
     Case(
@@ -155,40 +159,40 @@ CASES: Final = (
     ),
     # --- Its own statuses show that it is left out, and no peer can say more. These overlap: the first gives the words.
     Case(
-        "in_old_term",
-        lambda m: m.do_statuses_decide and m.is_in_old_term,
-        _PARTITIONED,
-        "is still in term {m.report.present_term}",
+        name="in_old_term",
+        holds=lambda m: m.do_statuses_decide and m.is_in_old_term,
+        reachability=_PARTITIONED,
+        text="is still in term {m.report.present_term}",
         since_ns=lambda m: int(m.later_leader_ns),
     ),
     Case(
-        "denies_leader",
-        lambda m: m.do_statuses_decide and m.denies_leader,
-        _PARTITIONED,
-        _LEFT_OUT,
+        name="denies_leader",
+        holds=lambda m: m.do_statuses_decide and m.denies_leader,
+        reachability=_PARTITIONED,
+        text=_LEFT_OUT,
         since_ns=lambda m: m.leaderless_since_ns,
     ),
     Case(
-        "misses_commits",
-        lambda m: m.do_statuses_decide and m.misses_commits,
-        _PARTITIONED,
-        "commits nothing although the others do",
+        name="misses_commits",
+        holds=lambda m: m.do_statuses_decide and m.misses_commits,
+        reachability=_PARTITIONED,
+        text="commits nothing although the others do",
         since_ns=lambda m: m.stuck_statuses[-1].at_ns,
     ),
     Case(
-        "still_left_out",
-        lambda m: m.is_on_its_own and m.was_partitioned and not m.agrees_with_leader,
-        _PARTITIONED,
-        "is still cut off",
+        name="still_left_out",
+        holds=lambda m: m.is_on_its_own and m.was_partitioned and not m.agrees_with_leader,
+        reachability=_PARTITIONED,
+        text="is still cut off",
     ),
     # --- Only its role is known. One that reports that it leads is not the leader of the cluster here.
     Case("leaderless", lambda m: m.has_no_leader, _UNKNOWN, "is running, but has no leader"),
     Case("deserted_leader", lambda m: m.role is Role.LEADER and m.is_majority_stopped, _REACHABLE, _RUNNING),
     Case(
-        "deposed_leader",
-        lambda m: m.role is Role.LEADER and m.has_missed_election,
-        _PARTITIONED,
-        "is not participating in the leader's term",
+        name="deposed_leader",
+        holds=lambda m: m.role is Role.LEADER and m.has_missed_election,
+        reachability=_PARTITIONED,
+        text="is not participating in the leader's term",
         since_ns=lambda m: int(m.later_leader_ns),
         may_hang=True,
     ),
@@ -267,7 +271,7 @@ CASES: Final = (
 """The first case that holds is the verdict."""
 _UNREPORTED: Final = Case(
     name="unreported",
-    holds=bool,
+    holds=lambda _member: True,
     reachability=_UNKNOWN,
     text="does not report to the monitor, and no peer reports on it",
     shown_by=_nothing,
@@ -279,7 +283,11 @@ def assess_member(member: MemberFacts) -> MemberHealth:
     case = next((case for case in CASES if case.holds(member)), _UNREPORTED)
     reachability = _UNREACHABLE if case.may_hang and member.seems_to_hang else case.reachability
     level = _LEVELS.get(reachability, Health.DEGRADED)
+
     since_ns = case.since_ns(member)
+    if since_ns is not None:
+        since_ns = max(since_ns, member.earliest_loss_ns)
+
     # An absence is confirmed by each report of the others, although that says nothing about this member.
     confirmed_by = member.evidence.latest_report if case.shown_by is _failure else None
     return MemberHealth(
@@ -287,7 +295,7 @@ def assess_member(member: MemberFacts) -> MemberHealth:
         role=_role(member, reachability),
         reachability=reachability,
         reason=Reason.of_member(member.node, case.text.format(m=member), level, case.shown_by(member)),
-        since_ns=None if since_ns is None else max(since_ns, member.earliest_loss_ns),
+        since_ns=since_ns,
         is_begin_seen=case.is_begin_seen,
         absent_ns=0 if confirmed_by is None else confirmed_by.received_ns,
         silence=member.silence,

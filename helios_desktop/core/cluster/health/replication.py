@@ -37,6 +37,7 @@ def find_link(state: ClusterState, target: str) -> Link | None:
     member = state.health.members.get(target)
     if leader is None or member is None or target == leader:
         return None
+
     observer = observers_by_node(state.observers.values(), connected_only=True).get(leader)
     status = None if observer is None or observer.freshness.is_stale else observer.report.status
     node = state.nodes[target]
@@ -45,20 +46,27 @@ def find_link(state: ClusterState, target: str) -> Link | None:
     if status is not None and target in status.value.match_indices:
         index = status.value.match_indices[target]
         index_ns = status.at_ns
+
     verdict, details = _describe(member, node)
     if index is not None:
         details = f"{details} Its log matches up to {amount_text(index)}.".lstrip()
-    times_ns = node.lag_ns, node.latency_ns, index_ns, None if member.reason is None else member.reason.at_ns
+
+    reason_ns = None if member.reason is None else member.reason.at_ns
+    times_ns = node.lag_ns, node.latency_ns, index_ns, reason_ns
     return Link(verdict, details, max((at_ns for at_ns in times_ns if at_ns is not None), default=None))
 
 
 def _describe(member: MemberHealth, node: NodeState) -> tuple[str, str]:
     if member.is_lost:
         return "No response.", f"{member.reachability.value.capitalize()}."
+
     round_trip = ""
     if (latency := node.latency) is not None:
         typical_ms = latency.avg_value_ms if latency.p50_value_ms is None else latency.p50_value_ms
         round_trip = f"Median round trip {latency_text(typical_ms)}."
+
     if member.reachability is Reachability.UNKNOWN:
         return "Unknown.", round_trip or "Not reported."
-    return "It responds.", round_trip or ("Lagging." if (node.lag or 0) >= HIGH_LAG else "")
+    if not round_trip and (node.lag or 0) >= HIGH_LAG:
+        return "It responds.", "Lagging."
+    return "It responds.", round_trip

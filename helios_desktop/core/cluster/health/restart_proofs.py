@@ -10,9 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
-from helios_desktop.core.cluster.health.signs import (
-    JITTER_NS,
-)
+from helios_desktop.core.cluster.health.signs import JITTER_NS
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import KEPT_RISES
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
@@ -34,34 +32,38 @@ class _Downtime(NamedTuple):
 
 def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
     """Return `outages`, none of which may be open, with what the recent restarts prove."""
-    down = _without_quorum(evidence, _downtimes(evidence, outages))
-    if down is None or _may_have_written(evidence, down):
+    downtime = _without_quorum(evidence, _downtimes(evidence, outages))
+    if downtime is None or _may_have_written(evidence, downtime):
         return outages
+
     # The candidate is the last outage that overlaps the downtime, or else the first one after it.
-    place = sum(outage.began_ns[0] < down.until_ns for outage in outages)
-    if place and (outages[place - 1].ended_ns or 0) >= down.since_ns:
+    place = sum(outage.began_ns[0] < downtime.until_ns for outage in outages)
+    if place and (outages[place - 1].ended_ns or 0) >= downtime.since_ns:
         place -= 1
     earlier = outages[:place]
     later = outages[place:]
+
     # What was seen at that time, or while the processes were starting, is the same outage.
-    if later and later[0].began_ns[0] <= down.until_ns + STARTUP_NS:
-        return (*earlier, _proved(later[0], down, evidence).after(earlier), *later[1:])
+    if later and later[0].began_ns[0] <= downtime.until_ns + STARTUP_NS:
+        return (*earlier, _proved(later[0], downtime, evidence).after(earlier), *later[1:])
     ended_ns = later[0].began_ns[0] if later else None
-    unseen = Outage((down.earliest_ns, down.since_ns), down.until_ns, ended_ns)
+    unseen = Outage((downtime.earliest_ns, downtime.since_ns), downtime.until_ns, ended_ns)
     return (*earlier, unseen.after(earlier), *later)
 
 
 def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]:
     """Return the last downtime of each voter that has one. A voter that was seen unable to write counts as down."""
-    found: dict[str, _Downtime] = {}
+    by_voter: dict[str, _Downtime] = {}
     for change in evidence.state.changes:
-        is_restart_of_voter = change.kind == "restarted" and change.node in evidence.voters
-        if is_restart_of_voter and (down := _before_restart(evidence, change)):
-            found[change.node] = down
+        if change.kind != "restarted" or change.node not in evidence.voters:
+            continue
+        if downtime := _before_restart(evidence, change):
+            by_voter[change.node] = downtime
+
     if outages and outages[-1].certainty is Certainty.LOCAL:
         blocked = _Downtime(*outages[-1].began_ns, outages[-1].lasted_until_ns)
-        found |= {node: blocked for node in evidence.voters if evidence.is_running(node, blocked.since_ns)}
-    return list(found.values())
+        by_voter |= {node: blocked for node in evidence.voters if evidence.is_running(node, blocked.since_ns)}
+    return list(by_voter.values())
 
 
 def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | None:
@@ -70,59 +72,67 @@ def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | No
     observer = evidence.observers.get(restart.node)
     if observer is None or observer.report.started_ns is None:
         return None
+
     started_ns = observer.report.started_ns.value
     until_ns = started_ns - NS  # an uptime has whole seconds
     if has_slept(state, restart.after_ns):
         # It is only known to have been down while an outage was seen.
-        seen = next(reversed(state.outages), None)
-        if seen is None or seen.lasted_until_ns <= restart.after_ns:
+        outage = evidence.last_outage
+        if outage is None or outage.lasted_until_ns <= restart.after_ns:
             return None
-        return _Downtime(*seen.began_ns, min(seen.lasted_until_ns, until_ns))
+        return _Downtime(*outage.began_ns, min(outage.lasted_until_ns, until_ns))
+
     margin_ns = evidence.capabilities.status_period_ns + JITTER_NS
-    down = _Downtime(restart.after_ns - margin_ns, restart.after_ns + margin_ns, until_ns)
-    return down if _has_start_ended_silence(evidence, observer, down.since_ns, started_ns) else None
+    downtime = _Downtime(restart.after_ns - margin_ns, restart.after_ns + margin_ns, until_ns)
+    return downtime if _has_start_ended_silence(evidence, observer, downtime.since_ns, started_ns) else None
 
 
 def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent_ns: int, started_ns: int) -> bool:
-    """If it has not, the silence had another cause, such as the monitor's own network or login."""
-    is_back_in_time = (observer.connection.opened_ns or 0) - started_ns <= _RECONNECT_NS
-    blind = (span for span in evidence.state.blind_spans[-20:] if span.since_ns <= silent_ns and not span.is_refused)
-    return is_back_in_time and all(span.until_ns and span.until_ns - started_ns <= STARTUP_NS for span in blind)
+    """Return whether the silence ended with the start. If not, its cause can be the monitor's own network or login."""
+    if (observer.connection.opened_ns or 0) - started_ns > _RECONNECT_NS:
+        return False
+    blind_spans = (
+        span for span in evidence.state.blind_spans[-20:] if span.since_ns <= silent_ns and not span.is_refused
+    )
+    return all(span.until_ns and span.until_ns - started_ns <= STARTUP_NS for span in blind_spans)
 
 
 def _without_quorum(evidence: Evidence, downtimes: Sequence[_Downtime]) -> _Downtime | None:
     """Return the last time that is in too many of these downtimes for a quorum; None if there is none."""
-    for until_ns in sorted((down.until_ns for down in downtimes), reverse=True):
-        overlapping = sorted(down for down in downtimes if down.since_ns < until_ns <= down.until_ns)
-        for count, down in enumerate(overlapping, 1):
+    for until_ns in sorted((downtime.until_ns for downtime in downtimes), reverse=True):
+        overlapping = sorted(downtime for downtime in downtimes if downtime.since_ns < until_ns <= downtime.until_ns)
+        for count, downtime in enumerate(overlapping, 1):
             if evidence.lacks_quorum_without(count):
-                return down._replace(until_ns=until_ns)
+                return downtime._replace(until_ns=until_ns)
     return None
 
 
-def _may_have_written(evidence: Evidence, down: _Downtime) -> bool:
-    """A member outlives its last report if only its gateway was down at first."""
+def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
+    """Return whether a write was seen during the downtime, or would be forgotten by now."""
+    # A member outlives its last report if only its gateway was down at first.
     rises = evidence.state.writes.rises
-    has_written = any(down.since_ns < rise.after_ns and rise.at_ns < down.until_ns for rise in rises)
-    is_forgotten = len(rises) == KEPT_RISES and rises[0].at_ns >= down.until_ns
+    has_written = any(downtime.since_ns < rise.after_ns and rise.at_ns < downtime.until_ns for rise in rises)
+    is_forgotten = len(rises) == KEPT_RISES and rises[0].at_ns >= downtime.until_ns
     return has_written or is_forgotten
 
 
-def _proved(seen: Outage, down: _Downtime, evidence: Evidence) -> Outage:
+def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
     """Return an outage that was seen, with what a time without a quorum adds to it."""
-    earliest_ns, since_ns = seen.began_ns
-    was_down_earlier = down.since_ns < since_ns
-    is_known_already = seen.is_proved and seen.shortest_ns and not was_down_earlier
-    outlasts_proof = not seen.is_proved and seen.lasted_until_ns > down.until_ns + STARTUP_NS
+    earliest_ns, since_ns = outage.began_ns
+    was_down_earlier = downtime.since_ns < since_ns
+    is_known_already = outage.is_proved and outage.shortest_ns and not was_down_earlier
+    outlasts_proof = not outage.is_proved and outage.lasted_until_ns > downtime.until_ns + STARTUP_NS
     if is_known_already or outlasts_proof:
-        return seen
+        return outage
+
     # What was seen after the restarts counts too, unless the others can have written meanwhile.
-    was_quiet = seen.certainty is Certainty.LOCAL and not has_missed_writes(evidence.state.writes, since_ns)
-    is_length_known = seen.shortest_ns and (seen.is_proved or was_quiet)
-    until_ns = max(seen.lasted_until_ns, down.until_ns) if is_length_known else down.until_ns
-    proved = replace(seen, certainty=Certainty.PROVED, lasted_until_ns=until_ns)
+    was_quiet = outage.certainty is Certainty.LOCAL and not has_missed_writes(evidence.state.writes, since_ns)
+    is_length_known = outage.shortest_ns and (outage.is_proved or was_quiet)
+    until_ns = max(outage.lasted_until_ns, downtime.until_ns) if is_length_known else downtime.until_ns
+    proved = replace(outage, certainty=Certainty.PROVED, lasted_until_ns=until_ns)
     if not was_down_earlier:
         return proved
-    if down.since_ns < earliest_ns:
-        earliest_ns = down.earliest_ns
-    return replace(proved, began_ns=(earliest_ns, down.since_ns), is_begin_seen=True)
+
+    if downtime.since_ns < earliest_ns:
+        earliest_ns = downtime.earliest_ns
+    return replace(proved, began_ns=(earliest_ns, downtime.since_ns), is_begin_seen=True)

@@ -38,13 +38,15 @@ def update_role_spans(
     updated = dict(spans)
     for name, member in health.members.items():
         term = _present_term(member, nodes.get(name), health)
-        own = _with_earlier_loss(spans.get(name, ()), member, now_ns)
-        updated[name] = _begin_span(own, RoleSpan(member.role, term, now_ns, member.reachability))
+        history = _with_earlier_loss(spans.get(name, ()), member, now_ns)
+        updated[name] = _begin_span(history, RoleSpan(member.role, term, now_ns, member.reachability))
+
     for name in spans.keys() - health.members.keys():
         updated[name] = _begin_span(spans[name], RoleSpan(None, None, now_ns))
-    gone = sorted((own[-1].since_ns, name) for name, own in updated.items() if own[-1].role is None)
-    for _since_ns, name in gone[:-MAX_REMOVED]:
+    removals = sorted((history[-1].since_ns, name) for name, history in updated.items() if history[-1].role is None)
+    for _since_ns, name in removals[:-MAX_REMOVED]:
         del updated[name]
+
     return spans if updated == spans else updated
 
 
@@ -52,13 +54,17 @@ def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans
     """Return the spans of a member, in which the seconds that it took to confirm its loss count as lost."""
     if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
         return spans
+
     since_ns = max(member.since_ns, now_ns - _CONFIRMED_WITHIN_NS)
     first = len(spans)
-    while first > 1 and (span := spans[first - 1]).since_ns >= since_ns:
-        if span.role is None or span.reachability is not Reachability.UNKNOWN:
+    while first > 1:
+        span = spans[first - 1]
+        if span.since_ns < since_ns or span.role is None or span.reachability is not Reachability.UNKNOWN:
             break
         first -= 1
-    return (*spans[:first], *(replace(span, reachability=member.reachability) for span in spans[first:]))
+
+    lost_spans = (replace(span, reachability=member.reachability) for span in spans[first:])
+    return (*spans[:first], *lost_spans)
 
 
 def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
@@ -73,9 +79,11 @@ def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping
 def _present_term(member: MemberHealth, node: NodeState | None, health: ClusterHealth) -> int | None:
     if member.role is Role.UNKNOWN:
         return None
-    if member.role is not Role.LEADER and node is not None and not node.is_stale:
+    if member.role is Role.LEADER:
+        return health.term
+    if node is not None and not node.is_stale:
         return node.term
-    return health.term if member.reachability is Reachability.REACHABLE or member.role is Role.LEADER else None
+    return health.term if member.reachability is Reachability.REACHABLE else None
 
 
 def _begin_span(spans: Spans, span: RoleSpan) -> Spans:

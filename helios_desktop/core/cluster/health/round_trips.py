@@ -15,7 +15,10 @@ from helios_desktop.core.model.report import RequestCounts
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
-"""As for a slow log sync, which a round trip includes. Healthy Go nodes on a busy machine often exceeded 100 ms."""
+"""The same limit as for a slow log sync, which a round trip includes.
+
+Healthy Go nodes on a busy machine often exceeded 100 ms.
+"""
 _TIMES_FASTEST: Final = 4  # our choice: relative to the link's best time, so that distance alone is not slow
 _ALWAYS_SLOW_MS: Final = 350.0
 """Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
@@ -67,9 +70,12 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
     Returns:
         The intervals by follower id, oldest first. Empty without a leader that reports its requests.
     """
-    report = evidence.valid[leader].report if leader in evidence.valid else None
-    if leader is None or report is None or report.contacts is None or report.role is None:
+    if leader not in evidence.valid:
         return {}
+    report = evidence.valid[leader].report
+    if report.contacts is None or report.role is None:
+        return {}
+
     links = {}
     for peer in evidence.contacts(leader):
         counts = report.contacts.value[peer].counts
@@ -89,8 +95,15 @@ def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
 def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
     answered = new.answered - old.answered
     typical_ms = new.typical_ms if answered else 0
-    is_slow = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS)) <= typical_ms < math.inf
-    return Interval(old.at_ns, new.at_ns, answered, new.failed - old.failed, typical_ms, is_slow)
+    threshold_ms = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS))
+    return Interval(
+        since_ns=old.at_ns,
+        at_ns=new.at_ns,
+        answered=answered,
+        failed=new.failed - old.failed,
+        typical_ms=typical_ms,
+        is_slow=threshold_ms <= typical_ms < math.inf,
+    )
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:

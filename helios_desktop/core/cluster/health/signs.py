@@ -55,12 +55,16 @@ def _was_late(evidence: Evidence) -> bool:
 
 def _stood_ns(evidence: Evidence, standing: Sequence[MemberStatus]) -> int:
     """Return for how long a value has stood. A late monitor can have read the newest status long after it was sent."""
-    return standing[0].after_ns - standing[-1].at_ns if standing and _was_late(evidence) else _span_ns(standing)
+    if standing and _was_late(evidence):
+        return standing[0].after_ns - standing[-1].at_ns
+    return _span_ns(standing)
 
 
 def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
-    applied = (statuses[-1].applied_index or 0) - (statuses[0].applied_index or 0) if statuses else 0
-    return applied * NS / max(NS, _span_ns(statuses))
+    if not statuses:
+        return 0.0
+    entries = (statuses[-1].applied_index or 0) - (statuses[0].applied_index or 0)
+    return entries * NS / max(NS, _span_ns(statuses))
 
 
 def is_behind(evidence: Evidence, node: str) -> bool:
@@ -71,13 +75,14 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
-    last = statuses_of(evidence, node)[-3:]
-    if len(last) < 3:
+    statuses = statuses_of(evidence, node)[-3:]
+    if len(statuses) < 3 or statuses[-1].applied_index is None:
         return False
-    has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(last))
+
+    has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(statuses))
     work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # so that it does not flicker
-    backlog = max(MIN_BACKLOG, work_s * _applied_per_s(last))
-    return last[-1].applied_index is not None and (has_waited or all(status.unapplied >= backlog for status in last))
+    backlog = max(MIN_BACKLOG, work_s * _applied_per_s(statuses))
+    return has_waited or all(status.unapplied >= backlog for status in statuses)
 
 
 def is_starved(evidence: Evidence, node: str) -> bool:
@@ -91,18 +96,25 @@ def is_starved(evidence: Evidence, node: str) -> bool:
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
         return False
-    others = (statuses_of(evidence, other)[-6:] for other in evidence.valid if other != node)
-    # The second slowest, so that it already shows a link that has become slow, and still shows one that was.
-    trips_ms = [sorted(status.at_ns - status.after_ns for status in last)[-2:][0] / 1e6 for last in others if last]
-    return min(delays_ms) >= STARVED_MS + _RETRANSMISSION * min([BEYOND_DISTANCE_MS, *trips_ms])
+
+    link_ms: float = BEYOND_DISTANCE_MS
+    for other in evidence.valid.keys() - {node}:
+        trips_ns = sorted(status.at_ns - status.after_ns for status in statuses_of(evidence, other)[-6:])
+        if trips_ns:
+            # The second slowest trip already shows a link that has become slow, and still shows one that was.
+            trip_ns = trips_ns[-2] if len(trips_ns) > 1 else trips_ns[0]
+            link_ms = min(link_ms, trip_ns / 1e6)
+    return min(delays_ms) >= STARVED_MS + _RETRANSMISSION * link_ms
 
 
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
     """Return how late a member's last statuses and last metrics typically were; None if there are too few."""
     # More than half of the statuses must be late, because every second one competes with a request for metrics.
-    statuses = [status.delay_ms for status in statuses_of(evidence, node)[-6:] if status.delay_ms is not None]
-    measurements = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
-    return (median_low(statuses), median_low(measurements)) if len(statuses) == 6 and len(measurements) == 3 else None
+    status_delays_ms = [status.delay_ms for status in statuses_of(evidence, node)[-6:] if status.delay_ms is not None]
+    metrics_delays_ms = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
+    if len(status_delays_ms) < 6 or len(metrics_delays_ms) < 3:
+        return None
+    return median_low(status_delays_ms), median_low(metrics_delays_ms)
 
 
 def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
@@ -145,10 +157,11 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     complete = [member_counts for member_counts in counts if len(member_counts) == 3]
     totals = [sum(at_once) for at_once in zip(*complete, strict=True)]
-    per_s = max((_applied_per_s(statuses_of(evidence, node)) for node in nodes), default=0)
+    applied_per_s = max((_applied_per_s(statuses_of(evidence, node)) for node in nodes), default=0)
+
     # A periodic client can be in step with the polls, so that each of them finds its write in flight.
     do_wait = totals and min(totals) >= MIN_WAITING and median_low(totals) > len(nodes)
-    return fmean(totals) / per_s if do_wait and per_s else 0
+    return fmean(totals) / applied_per_s if do_wait and applied_per_s else 0
 
 
 def slow_wait_s(evidence: Evidence) -> float:
@@ -156,19 +169,21 @@ def slow_wait_s(evidence: Evidence) -> float:
 
     The threshold is 0.5 s plus two usual round trips between members, which a write through a follower needs anyway.
     """
-    known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     history = evidence.state.writes
     was_fast = history.slowed_ns > history.since_ns + evidence.paced(2 * WARM_UP_NS)
     delayed_ns = history.slowed_ns if was_fast else evidence.now_ns
-    usual_ms = (min(round_trip.ms, round_trip.usual_ms) for round_trip in known if round_trip.first_ns <= delayed_ns)
-    return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
+
+    trips = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
+    usual_ms = (min(trip.ms, trip.usual_ms) for trip in trips if trip.first_ns <= delayed_ns)
+    longest_ms = max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0)
+    return _SLOW_WAIT_S + 2 * longest_ms / 1000
 
 
 def measured_twice(evidence: Evidence, node: str, field: str) -> bool:
     """Return whether the `Measurement` attribute named `field` is above 0 in the last two measurements of `node`."""
-    last = evidence.measurements(node)[-2:]
-    return len(last) == 2 and all(getattr(measurement, field) for measurement in last)
+    measurements = evidence.measurements(node)[-2:]
+    return len(measurements) == 2 and all(getattr(measurement, field) for measurement in measurements)
 
 
 def keeps_failing(evidence: Evidence, node: str) -> bool:
@@ -201,10 +216,12 @@ def why_blocked(evidence: Evidence, node: str) -> str:
     statuses = statuses_of(evidence, node)
     if is_reported_stopped(observer):
         return "is down"
+
     measurements = evidence.measurements(node)
     if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
         is_own_fault = _was_late(evidence) and not measured_twice(evidence, node, "pending")
         return "" if is_own_fault else "does not answer requests"
+
     if evidence.has_no_leader(node):
         return "" if _may_be_normal_election(evidence, node) else "has no leader"
     if evidence.leader_of(node) is None and _votes_in_vain(evidence, statuses):
@@ -221,6 +238,7 @@ def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
     reports_quickly = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
     if not reports_quickly or observer.report.role is None:
         return False
+
     since_ns = observer.report.role.at_ns
     if observer.report.has_role(Role.FOLLOWER):
         since_ns = max(since_ns, unchanged_statuses(statuses_of(evidence, node), "has_leader")[-1].at_ns)
@@ -236,9 +254,11 @@ def _why_not_applying(evidence: Evidence, node: str) -> str:
         return "applies nothing, although writes are pending"
     if standing[0].role is Role.LEADER:
         return "has no majority" if _has_lost_majority(evidence, node) else ""
+
     leader = evidence.leader_of(node) or ""
     contact = evidence.contacts(node).get(leader)
-    is_unled = (contact and contact.is_lost) or evidence.has_no_leader(leader) or _has_lost_majority(evidence, leader)
+    has_lost_contact = contact is not None and contact.is_lost
+    is_unled = has_lost_contact or evidence.has_no_leader(leader) or _has_lost_majority(evidence, leader)
     return "gets nothing from its leader" if is_unled else ""
 
 
@@ -252,17 +272,18 @@ def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool
     standing = unchanged_statuses(statuses, "commit_index")
     if len({status.term for status in standing[:3] if status.leader is None}) < 3:
         return False
-    current = filter(None, map(evidence.status, evidence.valid))
-    rivals = (other for other in current if (other.term or 0) >= (standing[0].term or 0))
+
+    term = standing[0].term or 0
+    current_statuses = filter(None, map(evidence.status, evidence.valid))
+    rivals = (other for other in current_statuses if (other.term or 0) >= term)
     return any(status.role is Role.CANDIDATE for status in (*standing, *rivals))
 
 
 def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
     """Return whether a member gets new entries and no commits, as from a leader without a majority."""
     waiting = list(takewhile(lambda status: status.uncommitted, unchanged_statuses(statuses, "commit_index")))
-    return (
-        _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS) and waiting[0].uncommitted > waiting[-1].uncommitted
-    )
+    has_lasted = _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS)
+    return has_lasted and waiting[0].uncommitted > waiting[-1].uncommitted
 
 
 def is_stuck_leader(evidence: Evidence, node: str) -> bool:
@@ -270,15 +291,18 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
     standing = unchanged_statuses(statuses_of(evidence, node), "commit_index")
     if not standing or standing[0].role is not Role.LEADER or standing[0].commit_index is None:
         return False
+
     commit_index = standing[0].commit_index
     # After a snapshot, the log of a Go gateway's node begins at 1 again. It commits nothing until the log has caught up
     # with the old commit index (wire.md §9).
     if standing[0].log_end is not None and standing[0].log_end < commit_index:
         return True
-    waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
-    return _stood_ns(evidence, standing if measured_twice(evidence, node, "pending") else waiting) >= evidence.paced(
-        STOPPED_NS
-    )
+
+    if measured_twice(evidence, node, "pending"):
+        waiting = standing
+    else:
+        waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
+    return _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS)
 
 
 def has_waiting(evidence: Evidence, node: str) -> bool:
@@ -287,8 +311,10 @@ def has_waiting(evidence: Evidence, node: str) -> bool:
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
     measurements = evidence.measurements(node)
-    last = statuses_of(evidence, node)[-2:]
-    is_waiting = len(last) == 2 and all(status.unapplied for status in last)
-    if len(last) == 1:
-        is_waiting = last[0].role is Role.LEADER and bool(last[0].uncommitted)
-    return is_waiting or (bool(measurements) and bool(measurements[-1].pending or measurements[-1].failed))
+    if measurements and (measurements[-1].pending or measurements[-1].failed):
+        return True
+
+    statuses = statuses_of(evidence, node)[-2:]
+    if len(statuses) == 1:
+        return statuses[0].role is Role.LEADER and bool(statuses[0].uncommitted)
+    return len(statuses) == 2 and all(status.unapplied for status in statuses)

@@ -24,12 +24,13 @@ def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
     """
     if evidence.has_peer_reports or not evidence.valid:
         return {}
-    found = {node: observer for node, observer in evidence.observers.items() if _is_silent(observer, evidence)}
+
+    servers = {node: observer for node, observer in evidence.observers.items() if _is_silent(observer, evidence)}
     nameless = [other for other in evidence.state.observers.values() if not other.node and _is_silent(other, evidence)]
-    unseen = evidence.state.members.keys() - evidence.observers.keys()
-    if nameless and len(nameless) >= len(unseen):
-        found |= dict.fromkeys(unseen, max(nameless, key=lambda observer: observer.gone_ns))
-    return found
+    unseen_nodes = evidence.state.members.keys() - evidence.observers.keys()
+    if nameless and len(nameless) >= len(unseen_nodes):
+        servers |= dict.fromkeys(unseen_nodes, max(nameless, key=lambda observer: observer.gone_ns))
+    return servers
 
 
 def due_for_retry(state: ClusterState) -> list[str]:
@@ -39,13 +40,15 @@ def due_for_retry(state: ClusterState) -> list[str]:
     """
     if all(observer.freshness.is_stale for observer in state.observers.values()):
         return []
-    return [
-        name
-        for name, observer in state.observers.items()
-        if observer.connection.phase is Phase.BACKOFF and observer.connection.failure in NO_ANSWER
-        if state.now_ns - (observer.connection.since_ns or 0) >= observer.capabilities.status_period_ns - NS
-        if not observer.capabilities.is_own_process
-    ]
+
+    names = []
+    for name, observer in state.observers.items():
+        connection = observer.connection
+        is_unanswered = connection.phase is Phase.BACKOFF and connection.failure in NO_ANSWER
+        is_due = state.now_ns - (connection.since_ns or 0) >= observer.capabilities.status_period_ns - NS
+        if is_unanswered and is_due and not observer.capabilities.is_own_process:
+            names.append(name)
+    return names
 
 
 def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
@@ -55,14 +58,17 @@ def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
         return False
     if last_ns is None and observer.capabilities.lists_servers:
         return False  # the monitor has found this address by itself, and may never be able to reach it
+
     period_ns = observer.capabilities.status_period_ns
-    seen_ns = (state.blind_spans[-1].until_ns or evidence.now_ns) if state.blind_spans else 0
+    blind_until_ns = (state.blind_spans[-1].until_ns or evidence.now_ns) if state.blind_spans else 0
     if observer.connection.failure is Cause.REFUSED:
         # By then, each of the others has reported again, which shows what the loss means for writes.
-        return evidence.now_ns > max(observer.gone_ns, seen_ns + _MARGIN_NS) + period_ns
-    watched_ns = max(seen_ns, awake_since_ns(state)) + period_ns
+        return evidence.now_ns > max(observer.gone_ns, blind_until_ns + _MARGIN_NS) + period_ns
+
+    watched_ns = max(blind_until_ns, awake_since_ns(state)) + period_ns
     if observer.answers_without_status:
         return evidence.now_ns > watched_ns + _MARGIN_NS
+
     # If the monitor has lost its own network, or has slept, the others are just as silent.
     others_ns = max(other.traffic.last_ns or 0 for other in evidence.valid.values())
     return others_ns > max(observer.gone_ns, watched_ns) + _MARGIN_NS

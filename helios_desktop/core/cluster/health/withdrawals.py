@@ -41,7 +41,8 @@ def withdraw_guesses(
 
     outages = (outage for incident in state.open_incidents for outage in incident.outages)
     guesses = (outage for outage in outages if outage.is_probable and outage.ended_ns and outage in state.outages)
-    if not (withdrawn := tuple(filter(is_unsupported, guesses))):
+    withdrawn = tuple(filter(is_unsupported, guesses))
+    if not withdrawn:
         return state
     return replace(
         state,
@@ -71,12 +72,12 @@ def _has_restart(outage: Outage, state: ClusterState) -> bool:
 
 def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether no other leader or term has been seen since just before the outage."""
-    seen = {(leadership.leader, leadership.term)} if leadership.leader else set()
+    leaderships = {(leadership.leader, leadership.term)} if leadership.leader else set()
     for span in reversed(evidence.state.leaderships):
-        seen.add((span.leader, span.term))
+        leaderships.add((span.leader, span.term))
         if span.since_ns <= outage.began_ns[0]:
             break
-    return len(seen) <= 1
+    return len(leaderships) <= 1
 
 
 def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
@@ -89,14 +90,15 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
     """Return whether the cluster was idle, and each watched voter still has the process that it had before."""
-    members = evidence.state.health.members.values()
+    if outage.certainty is not Certainty.SUSPECTED:
+        return False
+
+    lost_members = (member for member in evidence.state.health.members.values() if member.is_lost)
     long_before_ns = outage.began_ns[0] - CALM_NS
     # The cluster had its quorum without these, so they say nothing about the outage.
-    long_lost = {member.id for member in members if member.is_lost and (member.since_ns or 0) < long_before_ns}
-    watched = filter(evidence.is_watched, evidence.voters - long_lost)
-    return outage.certainty is Certainty.SUSPECTED and all(
-        _has_kept_running(node, outage, evidence) for node in watched
-    )
+    long_lost = {member.id for member in lost_members if (member.since_ns or 0) < long_before_ns}
+    watched_voters = filter(evidence.is_watched, evidence.voters - long_lost)
+    return all(_has_kept_running(node, outage, evidence) for node in watched_voters)
 
 
 def _has_kept_running(node: str, outage: Outage, evidence: Evidence) -> bool:

@@ -25,12 +25,16 @@ def find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str:
         return "" if leadership.gets_no_responses else leadership.leader
     if leadership.exists:
         return ""
-    others = (other for other in evidence.valid if node in evidence.contacts(other))
+
+    reporters = (peer for peer in evidence.valid if node in evidence.contacts(peer))
     if node in evidence.valid:
-        return next((other for other in others if _has_better_network(other, node, evidence)), "")
+        return next((peer for peer in reporters if _has_better_network(peer, node, evidence)), "")
+
     before = evidence.state.health.members.get(node)
-    is_confirmed = evidence.is_watched(node) or (before is not None and before.is_lost)
-    return next((other for other in others if is_confirmed or _tells_peers_apart(other, evidence)), "")
+    was_lost = before is not None and before.is_lost
+    if was_lost or evidence.is_watched(node):
+        return next(reporters, "")
+    return next((peer for peer in reporters if _tells_peers_apart(peer, evidence)), "")
 
 
 def _tells_peers_apart(witness: str, evidence: Evidence) -> bool:
@@ -39,13 +43,18 @@ def _tells_peers_apart(witness: str, evidence: Evidence) -> bool:
     One that is cut off loses all at once, and even the refusals of a peer that was down before end then.
     Runs: `go-only-leader-watched`, `go-only-leader-watched-and-cut-off`.
     """
-    exact_ns = evidence.capabilities.status_period_ns + NS  # a refusal is dated by its report
-    lost = [contact for contact in evidence.contacts(witness).values() if contact.is_lost]
-    silences_ns = [contact.hung_ns or contact.silent_ns for contact in lost if contact.silent_ns > exact_ns]
+    precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal is dated by its report
+    lost_contacts = [contact for contact in evidence.contacts(witness).values() if contact.is_lost]
+    silences_ns = [
+        contact.hung_ns or contact.silent_ns for contact in lost_contacts if contact.silent_ns > precision_ns
+    ]
     if len(silences_ns) < 2:
         return False
-    is_apart = evidence.valid[witness].report.has_role(Role.LEADER) and max(silences_ns) - min(silences_ns) > exact_ns
-    return is_apart or len({contact.hung_ns > 0 for contact in lost}) > 1
+
+    is_leader = evidence.valid[witness].report.has_role(Role.LEADER)
+    do_times_differ = max(silences_ns) - min(silences_ns) > precision_ns
+    do_ways_differ = len({contact.hung_ns > 0 for contact in lost_contacts}) > 1
+    return do_ways_differ or (is_leader and do_times_differ)
 
 
 def _has_better_network(witness: str, node: str, evidence: Evidence) -> bool:

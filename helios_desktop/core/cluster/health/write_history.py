@@ -25,28 +25,34 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     Returns:
         An updated copy; `history` itself if the status does not exceed `history.highest`.
     """
-    known = observer.report.status
-    statuses = observer.report.statuses
-    progress = None if known is None else known.value.progress
-    if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):
+    latest = observer.report.status
+    if latest is None:
         return history
-    status = known.value
-    highest = Sourced(progress, known.observation)
-    before = statuses[-2] if len(statuses) > 1 else None
+    status = latest.value
+    progress = status.progress
+    if progress is None or (history.highest is not None and progress <= history.highest.value):
+        return history
+
+    highest = Sourced(progress, latest.observation)
+    statuses = observer.report.statuses
+    previous = statuses[-2] if len(statuses) > 1 else None
     if (
         history.highest is None
-        or before is None
+        or previous is None
         or observer.connection.is_catching_up
-        or observer.freshness.steady_ns == known.at_ns
+        or observer.freshness.steady_ns == latest.at_ns
     ):
-        return replace(history, highest=highest, since_ns=known.at_ns)  # it is unknown when these were written
+        return replace(history, highest=highest, since_ns=latest.at_ns)  # it is unknown when these were written
+
     rises = history.rises
-    # What a candidate reports was committed before its term.
-    term = rises[-1].term if rises and status.has_leader is False else status.term or 0
+    term = status.term or 0
+    if rises and status.has_leader is False:
+        term = rises[-1].term  # what a candidate reports was committed before its term
     # That a member was behind does not show that the others wrote nothing.
-    is_behind = (before.progress or 0) < history.highest.value
-    after_ns = min(before.after_ns, history.highest.at_ns) if is_behind else before.after_ns
+    is_behind = (previous.progress or 0) < history.highest.value
+    after_ns = min(previous.after_ns, history.highest.at_ns) if is_behind else previous.after_ns
     rise = Rise(term, after_ns, status.at_ns, progress)
+
     is_same_poll = rises and rise.at_ns - rises[-1].at_ns < observer.capabilities.status_period_ns // 4
     if is_same_poll and rises[-1].term == rise.term:
         return replace(history, highest=highest)
@@ -65,13 +71,15 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
     contacts = evidence.contacts(leader or "")
     if status is None:
         return history
-    contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters if peer in contacts]
-    if not (evidence.has_peer_reports or is_busy(evidence, history.rises)):
-        # Commits are better evidence, because a follower names a lost leader until its election timeout.
-        named = (evidence.status(peer) for peer in evidence.voters if evidence.leader_of(peer) == leader)
-        contact_ns = [
-            min(own.after_ns, status.after_ns) - evidence.capabilities.status_period_ns for own in named if own
-        ]
+
+    # Commits are better evidence than followers, because a follower names a lost leader until its election timeout.
+    if evidence.has_peer_reports or is_busy(evidence, history.rises):
+        contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters & contacts.keys()]
+    else:
+        followers = (evidence.status(peer) for peer in evidence.voters if evidence.leader_of(peer) == leader)
+        period_ns = evidence.capabilities.status_period_ns
+        contact_ns = [min(follower.after_ns, status.after_ns) - period_ns for follower in followers if follower]
+
     times_ns = sorted([status.after_ns, *contact_ns], reverse=True)
     led_ns = times_ns[evidence.quorum - 1] if len(times_ns) >= evidence.quorum else 0
     return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history

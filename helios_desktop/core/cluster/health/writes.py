@@ -91,10 +91,12 @@ class _Facts:
         self.leadership = leadership
         self.members = members
         self.history = evidence.state.writes
+        last_write_ns = self.history.rises[-1].at_ns if self.history.rises else 0
+        self.quiet_ns = evidence.now_ns - last_write_ns
+
         self.blocked = {node: why for node in evidence.observers if (why := signs.why_blocked(evidence, node))}
-        self.quiet_ns = evidence.now_ns - (self.history.rises[-1].at_ns if self.history.rises else 0)
         self.active = [node for node in evidence.valid if not (members[node].is_lost or evidence.has_no_leader(node))]
-        self.responding = {node for node in evidence.voters if node in evidence.valid or evidence.measurements(node)}
+        self.responding = evidence.voters & {*evidence.valid, *evidence.measured}
         self.claimants = [node for node, observer in evidence.valid.items() if observer.report.has_role(Role.LEADER)]
 
     # What stops writes
@@ -110,10 +112,17 @@ class _Facts:
     def untroubled_measurements(self) -> Mapping[str, Sequence[Measurement]]:
         """The last measurements of the voters, if a quorum runs, with a leader, and no write has failed; or none."""
         evidence = self.evidence
-        recent = {node: found for node in evidence.voters if (found := signs.recent_measurements(evidence, node))}
-        has_failed = any(measurement.failed for found in recent.values() for measurement in found)
-        has_trouble = has_failed or len(recent) < evidence.quorum or any(map(evidence.has_no_leader, evidence.valid))
-        return {} if has_trouble else recent
+        by_voter = {}
+        for node in evidence.voters:
+            measurements = signs.recent_measurements(evidence, node)
+            if any(measurement.failed for measurement in measurements):
+                return {}
+            if measurements:
+                by_voter[node] = measurements
+
+        if len(by_voter) < evidence.quorum or any(map(evidence.has_no_leader, evidence.valid)):
+            return {}
+        return by_voter
 
     @cached_property
     def slow_syncers(self) -> tuple[str, ...]:
@@ -126,11 +135,14 @@ class _Facts:
     @cached_property
     def is_too_early_to_tell(self) -> bool:
         """One or two writes wait, and not for long. Only their end tells a slow disk from one that hangs."""
-        recent = self.untroubled_measurements.values()
-        has_begun = any(
-            found[-1].pending and not all(old.pending and old.since_ns for old in found) for found in recent
-        )
-        return has_begun and sum(found[-1].pending for found in recent) < signs.MIN_WAITING
+
+        def has_begun_to_wait(measurements: Sequence[Measurement]) -> bool:
+            has_waited_throughout = all(measurement.pending and measurement.since_ns for measurement in measurements)
+            return bool(measurements[-1].pending) and not has_waited_throughout
+
+        per_voter = self.untroubled_measurements.values()
+        pending_writes = sum(measurements[-1].pending for measurements in per_voter)
+        return pending_writes < signs.MIN_WAITING and any(map(has_begun_to_wait, per_voter))
 
     @property
     def leader_is_stuck(self) -> bool:
@@ -148,11 +160,11 @@ class _Facts:
     @property
     def election_fails(self) -> bool:
         """There is no leader, and that has lasted longer than a normal election."""
+        if self.leadership.exists is not False:
+            return False
         evidence = self.evidence
         is_cut_off = any(evidence.can_commit(node, evidence.cut_off_ns) is False for node in self.claimants)
-        return (
-            self.leadership.exists is False and (self.quorum_is_blocked or is_cut_off) and not self.is_too_early_to_tell
-        )
+        return (self.quorum_is_blocked or is_cut_off) and not self.is_too_early_to_tell
 
     @cached_property
     def all_seen_are_blocked(self) -> bool:
@@ -167,10 +179,10 @@ class _Facts:
         A Go node that starts, or that has voted, is a follower until its election timeout.
         """
         evidence = self.evidence
-        last = next(reversed(evidence.state.outages), None)
-        if last is None or last.ended_ns is not None or self.leadership.exists or not evidence.valid:
+        outage = evidence.last_outage
+        if outage is None or outage.ended_ns is not None or self.leadership.exists or not evidence.valid:
             return False
-        is_quiet = self.quiet_ns >= evidence.now_ns - last.lasted_until_ns and last.shortest_ns >= signs.STOPPED_NS
+        is_quiet = self.quiet_ns >= evidence.now_ns - outage.lasted_until_ns and outage.shortest_ns >= signs.STOPPED_NS
         return is_quiet and not any(is_steady_follower(evidence.valid[node], ELECTION_NS) for node in self.active)
 
     @property
@@ -187,28 +199,39 @@ class _Facts:
         """Since when silent members leave no quorum, together with those that cannot write; 0 if they do not."""
         evidence = self.evidence
         # Members with an unknown role may have a vote or not. Either way of counting can lack a quorum.
-        known = evidence.voters - evidence.with_other_role
-        return max(map(self._silent_quorum_ns, (evidence.voters, known)))
+        certain_voters = evidence.voters - evidence.with_other_role
+        return max(map(self._silent_quorum_ns, (evidence.voters, certain_voters)))
 
     def _silent_quorum_ns(self, voters: Collection[str]) -> int:
-        blocked = self.blocked if self.leadership.exists is not False else {}  # otherwise it can be just an election
         members = [self.members[node] for node in voters]
-        silent_ns = [member.silence.gone_ns for member in members if member.silence]
-        others = [member.id for member in members if not member.silence and (member.is_lost or member.id in blocked)]
-        out_ns = sorted([*silent_ns, *(signs.stuck_since_ns(self.evidence, node) for node in others)])
-        spare = len(voters) - quorum_of(len(voters))
-        return out_ns[spare] if silent_ns and len(out_ns) > spare else 0
+        losses_ns = [member.silence.gone_ns for member in members if member.silence]
+        if not losses_ns:
+            return 0
+
+        # Without a leader, a member can be blocked by just an election.
+        blocked = {} if self.leadership.exists is False else self.blocked
+        others = (member for member in members if not member.silence)
+        stuck_nodes = [member.id for member in others if member.is_lost or member.id in blocked]
+        losses_ns += [signs.stuck_since_ns(self.evidence, node) for node in stuck_nodes]
+
+        tolerance = len(voters) - quorum_of(len(voters))
+        return sorted(losses_ns)[tolerance] if len(losses_ns) > tolerance else 0
 
     @property
     def quorum_is_silent(self) -> bool:
         """Silent members leave no quorum, and nothing was committed since, or a busy cluster no longer commits."""
         evidence = self.evidence
         since_ns = self.silent_quorum_ns
+        if not since_ns:
+            return False
+
         # An election needs a quorum too, and the first commit can take until the next status.
         leader = evidence.valid.get(self.leadership.leader or "")
         role = None if leader is None else leader.report.role
-        is_new = role is not None and evidence.now_ns - role.at_ns < evidence.cut_off_ns
-        if is_new or not since_ns or not (commits.is_commit_overdue(evidence) or self.all_seen_are_blocked):
+        if role is not None and evidence.now_ns - role.at_ns < evidence.cut_off_ns:
+            return False
+
+        if not (commits.is_commit_overdue(evidence) or self.all_seen_are_blocked):
             return False
         return commits.have_commits_ended(evidence) or not commits.has_committed_since(evidence, since_ns)
 
@@ -219,14 +242,16 @@ class _Facts:
         """A stall came after the last write, and is recent, or a leader is still blocked."""
         evidence = self.evidence
         rises = self.history.rises
-        last = next(reversed(evidence.state.outages), None)
-        if last is None or last.ended_ns is not None or (rises and rises[-1].at_ns > last.began_ns[1]):
+        outage = evidence.last_outage
+        if outage is None or outage.ended_ns is not None:
             return False
-        is_recent = (
-            not (last.is_leaderless or last.is_probable)
-            and evidence.now_ns - last.lasted_until_ns <= evidence.cut_off_ns
-        )
-        return is_recent or any(node in self.blocked for node in self.claimants)
+        if rises and rises[-1].at_ns > outage.began_ns[1]:
+            return False
+
+        is_stall = not (outage.is_leaderless or outage.is_probable)
+        if is_stall and evidence.now_ns - outage.lasted_until_ns <= evidence.cut_off_ns:
+            return True
+        return any(node in self.blocked for node in self.claimants)
 
     @property
     def index_has_fallen(self) -> bool:
@@ -252,11 +277,13 @@ class _Facts:
     @property
     def leader_has_gone(self) -> bool:
         """The last leader is no longer known to lead, and the recent writes can all have been its last ones."""
-        last = next(reversed(self.evidence.state.leaderships), None)
+        last = self.evidence.last_leadership
         if last is None or self.leadership.leader is not None or self.quiet_ns > commits.MAX_GAP_NS:
             return False
+        if last.term and any(rise.term > last.term for rise in self.history.rises):
+            return False
         gone_ns = last.until_ns or self.evidence.now_ns
-        return all(rise.term <= (last.term or rise.term) and rise.after_ns < gone_ns for rise in self.history.rises)
+        return all(rise.after_ns < gone_ns for rise in self.history.rises)
 
     @property
     def is_connecting(self) -> bool:
@@ -287,10 +314,13 @@ class _Facts:
         """The last write was in the latest term, and only followers that name no leader report from that term."""
         observers = self.evidence.valid.values()
         term = max(observer.report.present_term or 0 for observer in observers)
-        return [rise.term for rise in self.history.rises[-1:]] == [term] and all(
-            not observer.capabilities.names_leader and observer.report.has_role(Role.FOLLOWER)
-            for observer in observers
-            if observer.report.present_term in (None, term)
+        rises = self.history.rises
+        if not rises or rises[-1].term != term:
+            return False
+
+        in_term = (observer for observer in observers if observer.report.present_term in (None, term))
+        return all(
+            observer.report.has_role(Role.FOLLOWER) and not observer.capabilities.names_leader for observer in in_term
         )
 
     @cached_property
@@ -311,8 +341,13 @@ class _Facts:
         leader = self.leadership.leader
         if leader and signs.is_starved(evidence, leader):
             return (leader,)
-        found = _find_troubled(evidence, [node for node in self.active if node in evidence.voters], self.blocked)
-        return (leader,) if not found and leader and _is_majority_late(evidence, leader, self.members) else found
+
+        active_voters = [node for node in self.active if node in evidence.voters]
+        if nodes := _find_troubled(evidence, active_voters, self.blocked):
+            return nodes
+        if leader and _is_majority_late(evidence, leader, self.members):
+            return (leader,)
+        return ()
 
     @property
     def nothing_waits(self) -> bool:
@@ -423,9 +458,17 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     """
     facts = _Facts(evidence, leadership, members)
     row = next(row for row in _VERDICTS if row.holds(facts))
-    text = (row.text or _TEXTS[row.writes]).format(quiet=facts.quiet_text, age=age_text(idle_ns(evidence.state)))
+
+    template = row.text or _TEXTS[row.writes]
     troubled = (facts.slow_syncers or facts.troubled) if row.writes is Writes.SLOW else ()
-    return WriteVerdict(row.name, row.writes, text, facts.blocked, troubled, facts.silent_quorum_ns)
+    return WriteVerdict(
+        name=row.name,
+        writes=row.writes,
+        text=template.format(quiet=facts.quiet_text, age=age_text(idle_ns(evidence.state))),
+        blocked=facts.blocked,
+        troubled=troubled,
+        silent_ns=facts.silent_quorum_ns,
+    )
 
 
 def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:
@@ -435,26 +478,30 @@ def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, Mem
         return bool(slow_intervals(intervals)) or failed_share(lossy_intervals(intervals)) >= _MOSTLY
 
     links = find_intervals(evidence, leader, members)
-    late = sum(is_late(intervals) for peer, intervals in links.items() if peer in evidence.voters)
-    return bool(late) and evidence.lacks_quorum_without(late + sum(members[node].is_lost for node in evidence.voters))
+    late_voters = sum(is_late(intervals) for peer, intervals in links.items() if peer in evidence.voters)
+    lost_voters = sum(members[node].is_lost for node in evidence.voters)
+    return late_voters > 0 and evidence.lacks_quorum_without(late_voters + lost_voters)
 
 
 def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[str, str]) -> tuple[str, ...]:
     """Return the active voters whose metrics and statuses show that writes wait or fail."""
-    free = [node for node in active if node not in blocked] or active
-    if free and all(signs.is_behind(evidence, node) or signs.has_slow_syncs(evidence, node) for node in free):
-        return tuple(free)
+    unblocked = [node for node in active if node not in blocked]
+    writers = unblocked or active
+    are_all_slow = all(signs.is_behind(evidence, node) or signs.has_slow_syncs(evidence, node) for node in writers)
+    if writers and are_all_slow:
+        return tuple(writers)
+
     if evidence.state.outages:
         ended_ns = evidence.state.outages[-1].ended_ns or evidence.now_ns
         if evidence.now_ns - ended_ns < evidence.paced(signs.REQUEST_TIMEOUT_NS):
             return ()  # what fails now was sent during the outage
-    found = tuple(node for node in active if signs.piles_up(evidence, node) or signs.keeps_failing(evidence, node))
-    if found or signs.waiting_s(evidence, active) < signs.slow_wait_s(evidence):
-        return found
+
+    nodes = tuple(node for node in active if signs.piles_up(evidence, node) or signs.keeps_failing(evidence, node))
+    if nodes or signs.waiting_s(evidence, active) < signs.slow_wait_s(evidence):
+        return nodes
+
     # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
-    failing = tuple(node for node in active if signs.measured_twice(evidence, node, "failed"))
-    others = [node for node in active if node not in failing]
-    is_local = failing and not any(
-        measurement.pending for node in others for measurement in evidence.measurements(node)[-2:]
-    )
-    return failing if is_local else tuple(active)
+    failing_nodes = tuple(node for node in active if signs.measured_twice(evidence, node, "failed"))
+    others = [node for node in active if node not in failing_nodes]
+    do_others_wait = any(measurement.pending for node in others for measurement in evidence.measurements(node)[-2:])
+    return failing_nodes if failing_nodes and not do_others_wait else tuple(active)
