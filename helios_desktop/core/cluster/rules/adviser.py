@@ -74,7 +74,7 @@ class Adviser:
 
 
 ADVISERS: Final[dict[str, Adviser]] = {}
-"""Those of the plugins, by the name of a source."""
+"""The advisers of the plugins, by the name of a source."""
 
 
 def adviser_of(observers: Iterable[ObserverState]) -> Adviser:

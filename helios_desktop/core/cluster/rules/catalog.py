@@ -20,14 +20,19 @@ GRAPHS: Final[dict[str, Graph]] = {}
 
 def add_rules(package: ModuleType) -> None:
     """Import all modules below a package, and register each `RULE`. A rule replaces an earlier one of its name."""
-    names = (found.name for found in walk_packages(package.__path__, f"{package.__name__}.") if found.name != __name__)
-    MODULES.update((module.RULE.name, module) for module in map(import_module, names) if hasattr(module, "RULE"))
+    for module_info in walk_packages(package.__path__, f"{package.__name__}."):
+        if module_info.name == __name__:
+            continue
+        module = import_module(module_info.name)
+        if hasattr(module, "RULE"):
+            MODULES[module.RULE.name] = module
+
     modules = sorted(MODULES.values(), key=lambda module: (module.RULE.rank, module.__name__.split(".")[-2:]))
-    ordered: list[Rule] = [module.RULE for module in modules]
+    ranked_rules: list[Rule] = [module.RULE for module in modules]
     RULES.clear()
-    RULES.update((rule.name, rule) for rule in ordered)
+    RULES.update((rule.name, rule) for rule in ranked_rules)
     GRAPHS.clear()
-    GRAPHS.update((graph.key, graph) for rule in ordered for graph in rule.graphs if isinstance(graph, Graph))
+    GRAPHS.update((graph.key, graph) for rule in ranked_rules for graph in rule.graphs if isinstance(graph, Graph))
 
 
 add_rules(rules)

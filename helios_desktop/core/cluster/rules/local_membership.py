@@ -42,7 +42,7 @@ def unknown_members(facts: Facts, node: str) -> list[str]:
     }
     if facts.evidence.capabilities.spreads_membership or node not in lists:
         return []
-    last = {change.node: change.kind for change in facts.state.changes if change.kind in ("added", "removed")}
-    return sorted_names(
-        other for other in set(last).union(*lists.values()) - lists[node] if last.get(other) != "removed"
-    )
+
+    last_changes = {change.node: change.kind for change in facts.state.changes if change.kind in ("added", "removed")}
+    expected_nodes = set(last_changes).union(*lists.values())
+    return sorted_names(other for other in expected_nodes - lists[node] if last_changes.get(other) != "removed")

@@ -45,10 +45,13 @@ def is_awaited(facts: Facts, node: str) -> bool:
     """
     if node not in facts.members:
         return False
-    added = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]
-    if not added or facts.members[node].reachability is not Reachability.UNREACHABLE or node in facts.evidence.valid:
+
+    additions_ns = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]
+    is_absent = facts.members[node].reachability is Reachability.UNREACHABLE and node not in facts.evidence.valid
+    if not (additions_ns and is_absent):
         return not facts.state.members[node].is_started
-    spans = (span for span in facts.state.role_spans.get(node, ()) if span.since_ns >= added[-1])
+
+    spans = (span for span in facts.state.role_spans.get(node, ()) if span.since_ns >= additions_ns[-1])
     return all(span.reachability is not Reachability.REACHABLE for span in spans)
 
 
@@ -74,22 +77,23 @@ def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Cl
         clue: Additional evidence of the cause. Its node and text are replaced by the member and `text`.
     """
     reason = member.reason or Reason(text, Health.DEGRADED)
-    clues = (Clue(kind=LOST_CLUE, node=member.id, text=reason.text, message=reason.evidence),)
+    clues = [Clue(kind=LOST_CLUE, node=member.id, text=reason.text, message=reason.evidence)]
+    if clue is not None:
+        clues.insert(0, replace(clue, node=member.id, text=text))
     return Finding(
         nodes=(member.id,),
         text=text,
         evidence=reason.evidence,
         since_ns=member.since_ns,
         is_probable=is_probable,
-        clues=clues if clue is None else (replace(clue, node=member.id, text=text), *clues),
+        clues=tuple(clues),
     )
 
 
 def is_closed(observer: ObserverState) -> bool:
     """Return whether the server has closed or refuses the connection, which suggests that its process has ended."""
-    return observer.is_refused or (
-        observer.connection.phase not in RECEIVING and observer.connection.cause is Cause.SERVER_CLOSED
-    )
+    has_closed = observer.connection.phase not in RECEIVING and observer.connection.cause is Cause.SERVER_CLOSED
+    return has_closed or observer.is_refused
 
 
 def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
@@ -101,39 +105,44 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
         facts: The input of the rule.
         cause: "frozen" or "partitioned". Only the losses that turned out to have this cause are yielded.
     """
-    recent = facts.state.recent_findings
-    for lost in (span for span in recent if span.is_lost and facts.now_ns - span.last_ns < CALM_NS):
-        node = lost.node
-        observer = facts.evidence.valid.get(lost.node)
+    spans = facts.state.recent_findings
+    for absence in spans:
+        if not absence.is_lost or facts.now_ns - absence.last_ns >= CALM_NS:
+            continue
+        node = absence.node
+        observer = facts.evidence.valid.get(node)
         if observer is None or observer.report.started_ns is None or not is_back(facts, node):
             continue
-        started = observer.report.started_ns
+
+        start = observer.report.started_ns
         opened_ns = observer.connection.opened_ns or facts.now_ns
         # An uptime can be in whole seconds.
-        has_run = started.at_ns >= max(opened_ns, lost.last_ns - NS) and started.value < lost.since_ns - NS
-        others = [span for span in recent if span.node == node and span is not lost and span.last_ns > lost.since_ns]
-        if has_run and cause == _proved_cause(lost, observer, others):
+        has_run = start.at_ns >= max(opened_ns, absence.last_ns - NS) and start.value < absence.since_ns - NS
+        own_spans = (span for span in spans if span.node == node)
+        others = [span for span in own_spans if span is not absence and span.last_ns > absence.since_ns]
+        if has_run and cause == _proved_cause(absence, observer, others):
             yield Finding(
                 nodes=(node,),
                 text=f"{node} is back, and its process was not restarted.",
                 level=Health.HEALTHY,
-                since_ns=lost.since_ns,
-                until_ns=lost.last_ns,
+                since_ns=absence.since_ns,
+                until_ns=absence.last_ns,
                 is_probable=True,
             )
 
 
-def _proved_cause(lost: Span, observer: ObserverState, others: Sequence[Span]) -> str:
+def _proved_cause(absence: Span, observer: ObserverState, others: Sequence[Span]) -> str:
     """Return why a member was lost whose process has kept running; "" if that is unknown, or `others` have said it."""
     if any(span.is_past for span in others):
         return ""
-    if lost.cause == "stopped":
+    if absence.cause == "stopped":
         # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
-        return "frozen" if (observer.connection.opened_ns or 0) <= lost.since_ns else "partitioned"
+        return "frozen" if (observer.connection.opened_ns or 0) <= absence.since_ns else "partitioned"
+
     # The monitor itself gives up a silent connection, so here a new one shows nothing.
-    was_silent = lost.cause == "unreachable" and (observer.freshness.steady_ns or 0) > lost.since_ns
-    is_open = not (observer.capabilities.detects_freeze or any(span.is_lost for span in others))
-    return "frozen" if was_silent and is_open else ""
+    was_silent = absence.cause == "unreachable" and (observer.freshness.steady_ns or 0) > absence.since_ns
+    is_undecided = not (observer.capabilities.detects_freeze or any(span.is_lost for span in others))
+    return "frozen" if was_silent and is_undecided else ""
 
 
 def standing_index_clues(facts: Facts, kind: str) -> tuple[Clue, ...]:

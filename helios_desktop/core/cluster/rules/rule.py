@@ -90,6 +90,14 @@ class Step(NamedTuple):
     link: str = ""
 
 
+class Words(NamedTuple):
+    """The texts that replace the fields of the same names in a `Rule`."""
+
+    label: str
+    active: str
+    resolved: str
+
+
 class Variant(NamedTuple):
     """Texts that replace those of a `Rule` if an incident's clues select them. An empty field replaces nothing.
 
@@ -103,7 +111,7 @@ class Variant(NamedTuple):
     why: str = ""
     advice: Sequence[Step] = ()
     review: Sequence[Step] = ()
-    words: tuple[str, str, str] | None = None
+    words: Words | None = None
 
 
 @dataclass(frozen=True)
@@ -173,7 +181,8 @@ def has_round_trips(facts: Facts, node: str) -> bool:
     """
     leader = facts.leadership.leader
     links = find_intervals(facts.evidence, leader, facts.members)
-    return takes_part(facts, node) and any(len(found) > 1 for peer, found in links.items() if node in (peer, leader))
+    own_links = (intervals for peer, intervals in links.items() if node in (peer, leader))
+    return takes_part(facts, node) and any(len(intervals) > 1 for intervals in own_links)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -260,7 +269,9 @@ class Rule:
 
         A `Scope.CONDITION` rule without `disturbs` uses its `topic`, or else its `name`. All other rules use `HEALTH`.
         """
-        return (self.topic or self.name) if self.scope is Scope.CONDITION and not self.disturbs else HEALTH
+        if self.scope is Scope.CONDITION and not self.disturbs:
+            return self.topic or self.name
+        return HEALTH
 
     @property
     def has_duration(self) -> bool:
@@ -292,10 +303,10 @@ class Rule:
 
     def worded_for(self, variant: str) -> Self:
         """Return the rule with the `Variant.words` of a key of `variants`; itself for any other text."""
-        if (words := self.variants.get(variant, Variant()).words) is None:
+        words = self.variants.get(variant, Variant()).words
+        if words is None:
             return self
-        label, active, resolved = words
-        return dataclasses.replace(self, label=label, active=active, resolved=resolved)
+        return dataclasses.replace(self, label=words.label, active=words.active, resolved=words.resolved)
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Evaluate the rule, and return its findings with their cause and their clues. `merge` adds the headlines.
@@ -308,14 +319,14 @@ class Rule:
         # With hindsight, the source has proved all that there is. A rule would misread its rare reports.
         inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
         proved = self._find_proved(facts) if self.name in facts.evidence.conditions else ()
-        if not (findings := (*proved, *inferred)):
-            return []
-        return [
-            self._with_clues(replace(found, cause=self.name))
-            for found in findings
-            if not (self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes)
-            or not explained >= set(found.nodes)
-        ]
+
+        findings = []
+        for finding in (*proved, *inferred):
+            can_be_explained = self.scope is Scope.CAUSE and finding.level is Health.DEGRADED and bool(finding.nodes)
+            if can_be_explained and explained >= set(finding.nodes):
+                continue
+            findings.append(self._with_clues(replace(finding, cause=self.name)))
+        return findings
 
     def merge(self, findings: Iterable[Finding]) -> list[Finding]:
         """Merge this rule's findings that have the same `level` and `is_probable`, and add their headlines.
@@ -323,19 +334,22 @@ class Rule:
         A merged finding has the members, texts and clues of all its parts, and their earliest `since_ns`.
         """
         merged: dict[tuple[object, ...], Finding] = {}
-        for found in findings:
-            first = merged.setdefault((found.level, found.is_probable), found)
-            if first is not found:
-                times_ns = [finding.since_ns for finding in (first, found) if finding.since_ns is not None]
-                merged[found.level, found.is_probable] = replace(
-                    first,
-                    nodes=tuple(sorted_names({*first.nodes, *found.nodes})),
-                    since_ns=min(times_ns, default=None),
-                    text=first.text if found.text in first.text else f"{first.text} {found.text}",
-                    clues=first.clues + found.clues,
-                    variant=first.variant if first.variant == found.variant else "",
-                )
-        return [self._with_headline(found) for found in merged.values()]
+        for finding in findings:
+            key = finding.level, finding.is_probable
+            first = merged.setdefault(key, finding)
+            if first is finding:
+                continue
+
+            times_ns = [part.since_ns for part in (first, finding) if part.since_ns is not None]
+            merged[key] = replace(
+                first,
+                nodes=tuple(sorted_names({*first.nodes, *finding.nodes})),
+                since_ns=min(times_ns, default=None),
+                text=first.text if finding.text in first.text else f"{first.text} {finding.text}",
+                clues=first.clues + finding.clues,
+                variant=first.variant if first.variant == finding.variant else "",
+            )
+        return [self._with_headline(finding) for finding in merged.values()]
 
     def _find_proved(self, facts: Facts) -> Iterator[Finding]:
         """Yield what a source has itself proved with this cause."""
@@ -353,31 +367,36 @@ class Rule:
                 clues=self._logged_clues(condition) if facts.evidence.capabilities.has_hindsight else (),
             )
 
-    def _logged_clues(self, proved: ProvedCondition) -> tuple[Clue, ...]:
+    def _logged_clues(self, condition: ProvedCondition) -> tuple[Clue, ...]:
         """Return a clue for the two best lines that show it, and a mark for each member that is lost."""
-        node = proved.nodes[0] if len(proved.nodes) == 1 else ""
-        value = proved.value or 0
-        kind = f"{self.name}:{proved.variant}" if proved.variant else self.name
-        first = Clue(kind=kind, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value)
-        related = replace(first, kind=f"{self.name}:2", node="", text="A related line:")
-        second = (replace(related, message=observation) for observation in proved.evidence[1:2])
-        return (first, *second, *(Clue(kind=LOST_CLUE, node=node) for node in proved.nodes if proved.is_lost))
+        node = condition.nodes[0] if len(condition.nodes) == 1 else ""
+        value = condition.value or 0
+        kind = f"{self.name}:{condition.variant}" if condition.variant else self.name
+        best_line = condition.evidence[0] if condition.evidence else None
 
-    def _with_clues(self, found: Finding) -> Finding:
-        if found.clues:
-            return found
-        kind = f"{self.name}:note" if found.level is Health.HEALTHY else self.name
-        node = found.nodes[0] if len(found.nodes) == 1 else ""
-        clue = Clue(kind=kind, node=node, text=found.text, message=found.evidence, value=found.value or 0)
-        return replace(found, clues=(clue,))
+        clues = [Clue(kind=kind, node=node, text=condition.text, message=best_line, value=value)]
+        if len(condition.evidence) > 1:
+            related_line = condition.evidence[1]
+            clues.append(Clue(kind=f"{self.name}:2", text="A related line:", message=related_line, value=value))
+        if condition.is_lost:
+            clues += [Clue(kind=LOST_CLUE, node=node) for node in condition.nodes]
+        return tuple(clues)
 
-    def _with_headline(self, found: Finding) -> Finding:
-        rule = self.worded_for(found.variant)
+    def _with_clues(self, finding: Finding) -> Finding:
+        if finding.clues:
+            return finding
+        kind = f"{self.name}:note" if finding.level is Health.HEALTHY else self.name
+        node = finding.nodes[0] if len(finding.nodes) == 1 else ""
+        clue = Clue(kind=kind, node=node, text=finding.text, message=finding.evidence, value=finding.value or 0)
+        return replace(finding, clues=(clue,))
+
+    def _with_headline(self, finding: Finding) -> Finding:
+        rule = self.worded_for(finding.variant)
         phrase = rule.phrase(
-            found.nodes, found.detail, is_probable=found.is_probable, is_over=False, duration="", is_leader=False
+            finding.nodes, finding.detail, is_probable=finding.is_probable, is_over=False, duration="", is_leader=False
         )
-        label = f"Probably {rule.label[:1].lower()}{rule.label[1:]}" if found.is_probable else rule.label
-        return replace(found, headline=capitalized(phrase, *found.nodes), label=label)
+        label = f"Probably {rule.label[:1].lower()}{rule.label[1:]}" if finding.is_probable else rule.label
+        return replace(finding, headline=capitalized(phrase, *finding.nodes), label=label)
 
     def phrase(
         self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str, is_leader: bool
@@ -392,11 +411,12 @@ class Rule:
             duration: With a leading space, such as " for 20 s"; "" for none.
             is_leader: Add "the leader" after the names. Set it only if `nodes` is just the leader.
         """
-        words = sentence_words(
-            nodes, "" if self.is_detail_of_one and len(nodes) > 1 else detail, is_probable=is_probable
-        )
+        if self.is_detail_of_one and len(nodes) > 1:
+            detail = ""
+        words = sentence_words(nodes, detail, is_probable=is_probable)
+
         template = self.resolved if is_over else self.active
-        if not words["detail"]:  # nothing was measured
+        if not detail:  # nothing was measured
             template = template.removesuffix(" ({detail})")
         if is_leader:
             template = template.replace("{nodes} ", "{nodes}, the leader, ", 1)
@@ -411,20 +431,20 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
         detail: The measurement for `{detail}`, such as "250 ms"; "" for none.
         is_probable: Whether `{probably}` is "probably " or "".
     """
-    is_one = len(nodes) < 2
+    is_singular = len(nodes) < 2
     return {
         "nodes": members_text(nodes) or "the cluster",
         "watched": members_text(nodes) or "the watched part of the cluster",
         "detail": detail,
         "probably": "probably " if is_probable else "",
-        "is": "is" if is_one else "are",
-        "was": "was" if is_one else "were",
-        "has": "has" if is_one else "have",
-        "does": "does" if is_one else "do",
-        "each": "" if is_one else "each ",
-        "its": "its" if is_one else "their",
-        "s": "s" if is_one else "",
-        "pl": "" if is_one else "s",
+        "is": "is" if is_singular else "are",
+        "was": "was" if is_singular else "were",
+        "has": "has" if is_singular else "have",
+        "does": "does" if is_singular else "do",
+        "each": "" if is_singular else "each ",
+        "its": "its" if is_singular else "their",
+        "s": "s" if is_singular else "",
+        "pl": "" if is_singular else "s",
         "where": f"on {members_text(nodes)}" if nodes else "within the cluster",
-        "es": "" if is_one else "es",
+        "es": "" if is_singular else "es",
     }

@@ -26,36 +26,45 @@ def _find(facts: Facts) -> Iterator[Finding]:
     # A single voter has no follower that could miss a heartbeat.
     if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
         return
+
+    times_ns = _unexplained_times_ns(facts, elections)
+    if earlier is None:
+        times_ns = [at_ns for at_ns in times_ns if not _is_partitioned(facts, at_ns)]
+    if sum(at_ns > window_ns for at_ns in times_ns) < FLAPPING_ELECTIONS:
+        return
+
+    detail = f"{len(times_ns)} elections"
+    text = f"There were {detail}, although no leader had stopped."
+    clues: tuple[Clue, ...] = ()
+    for leader in dict.fromkeys(span.leader for span in elections):
+        if names := members_text(unknown_members(facts, leader)):
+            detail += f"; {leader} became leader, but does not know {names}"
+            clues = local_clues(facts, "flapping", text)
+            break
+
+    yield Finding(
+        text=text,
+        since_ns=times_ns[0],
+        detail=detail,
+        value=len(times_ns),
+        lingers_ns=facts.now_ns - times_ns[-1],
+        clues=clues,
+    )
+
+
+def _unexplained_times_ns(facts: Facts, elections: list[LeadershipSpan]) -> list[int]:
+    """Return the times of the elections that no stop or restart is known to explain, oldest first."""
     # What explains an election is forgotten after a while, so the earlier ones of a bad night are only counted.
     kept_ns = facts.now_ns - KEPT_CHANGES_NS
-    recent = {span for span in elections if span.since_ns > kept_ns}
-    times_ns = [span.since_ns for span in elections[: len(elections) - len(recent)]]
+    recent_elections = {span for span in elections if span.since_ns > kept_ns}
+    times_ns = [span.since_ns for span in elections[: len(elections) - len(recent_elections)]]
+
     leaderships = facts.state.leaderships
-    first = bisect_right(leaderships, kept_ns, key=lambda span: span.since_ns)
-    times_ns += (
-        new.since_ns
-        for old, new in pairwise(leaderships[max(0, first - 1) :])
-        if new in recent
-        if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
-    )
-    times_ns = [at_ns for at_ns in times_ns if earlier is not None or not _is_partitioned(facts, at_ns)]
-    if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
-        detail = f"{len(times_ns)} elections"
-        text = f"There were {detail}, although no leader had stopped."
-        clues: tuple[Clue, ...] = ()
-        for leader in dict.fromkeys(span.leader for span in elections):
-            if unknown := members_text(unknown_members(facts, leader)):
-                detail += f"; {leader} became leader, but does not know {unknown}"
-                clues = local_clues(facts, "flapping", text)
-                break
-        yield Finding(
-            text=text,
-            since_ns=times_ns[0],
-            detail=detail,
-            value=len(times_ns),
-            lingers_ns=facts.now_ns - times_ns[-1],
-            clues=clues,
-        )
+    first_recent = bisect_right(leaderships, kept_ns, key=lambda span: span.since_ns)
+    for old, new in pairwise(leaderships[max(0, first_recent - 1) :]):
+        if new in recent_elections and not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new)):
+            times_ns.append(new.since_ns)
+    return times_ns
 
 
 def _is_partitioned(facts: Facts, at_ns: int) -> bool:
@@ -79,11 +88,12 @@ def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool
 def _lacked_quorum(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader lost its quorum because followers were restarted."""
     restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
-    if not restarts:
-        return False
     restarted = {change.node for change in restarts if change.after_ns < new.since_ns}
+    if not restarted:
+        return False
+
     lost = {node for node, member in facts.members.items() if member.is_lost and (member.since_ns or 0) < new.since_ns}
-    return bool(restarted) and facts.evidence.lacks_quorum_without(len((restarted | lost) & {*facts.evidence.voters}))
+    return facts.evidence.lacks_quorum_without(len((restarted | lost) & facts.evidence.voters))
 
 
 RULE = Rule(

@@ -17,19 +17,25 @@ _RECENT_NS: Final = 7 * NS  # our choice: the pause of the writes begins seconds
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    elected = find_elections(facts.state, facts.now_ns - _RECENT_NS)
-    earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
-    if earlier:
-        old = earlier[-1].leader
-        new = elected[-1].leader
-        detail = (
-            f"leadership moved from {old} to {new}" if old != new else f"the {facts.state.noun}s elected {new} again"
-        )
-        since_ns = elected[-1].since_ns
+    elections = find_elections(facts.state, facts.now_ns - _RECENT_NS)
+    predecessors = []
+    if elections:
+        predecessors = [span for span in facts.state.leaderships[-20:] if span.since_ns < elections[-1].since_ns]
+
+    if predecessors:
+        old_leader = predecessors[-1].leader
+        new_leader = elections[-1].leader
+        if old_leader == new_leader:
+            detail = f"the {facts.state.noun}s elected {new_leader} again"
+        else:
+            detail = f"leadership moved from {old_leader} to {new_leader}"
+
+        since_ns = elections[-1].since_ns
+        paused_ns = facts.outage_since_ns
         # What led to the election began with the pause of the writes.
-        if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
+        if paused_ns is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
             since_ns = paused_ns
-        yield _note(detail, since_ns, elected[-1].since_ns)
+        yield _note(detail, since_ns, elections[-1].since_ns)
     elif facts.leadership.leader is None and facts.state.outages:
         # Commits in a new term show an election even if no member names its winner.
         outage = facts.state.outages[-1]

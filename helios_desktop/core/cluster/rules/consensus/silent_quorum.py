@@ -18,34 +18,41 @@ from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
 
 _IDLE_NS: Final = 12 * NS
-"""An alert waits for three more ticks."""
+"""In an idle cluster, the finding is critical after this time. An alert waits for three more ticks."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     if not facts.writes.is_probably_stopped:
         return
+
     evidence = facts.evidence
     since_ns = facts.outage_since_ns or facts.now_ns
-    silent = sorted_names(node for node in evidence.voters if facts.members[node].silence)
-    lost = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
-    count = len(silent)
-    what = "are not responding" if silent[1:] else "is not responding"
-    if count < lost and not evidence.lacks_quorum_without(count):
-        count = lost
-        what = "take no part"
+    silent_voters = sorted_names(node for node in evidence.voters if facts.members[node].silence)
+    lost_count = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
+    count = len(silent_voters)
+    phrase = "are not responding" if count > 1 else "is not responding"
+    if count < lost_count and not evidence.lacks_quorum_without(count):
+        count = lost_count
+        phrase = "take no part"
+
     is_observed = was_busy_at(evidence, since_ns) or evidence.valid.keys() <= facts.writes.blocked.keys()
     is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
-    text = f"Writes are probably stopped: a quorum needs {evidence.quorum} {facts.state.noun}s."
-    if any(outage.certainty is Certainty.SUSPECTED for outage in facts.state.outages[-1:]):
-        do_answer = any(member.silence and member.silence.error for member in facts.members.values())
-        text = f"Writes are probably stopped, unless only the gateways {'have failed' if do_answer else 'are down'}."
+
+    outage = facts.state.outages[-1] if facts.state.outages else None
+    if outage is None or outage.certainty is not Certainty.SUSPECTED:
+        text = f"Writes are probably stopped: a quorum needs {evidence.quorum} {facts.state.noun}s."
+    elif any(member.silence.error for member in facts.members.values() if member.silence):
+        text = "Writes are probably stopped, unless only the gateways have failed."
+    else:
+        text = "Writes are probably stopped, unless only the gateways are down."
+
     yield Finding(
-        nodes=tuple(silent),
+        nodes=tuple(silent_voters),
         text=text,
         level=Health.CRITICAL,
         severity=Severity.CRITICAL if is_due else Severity.WARNING,
         since_ns=since_ns,
-        detail=f"{count} of {len(evidence.voters)} {facts.state.noun}s {what}",
+        detail=f"{count} of {len(evidence.voters)} {facts.state.noun}s {phrase}",
         clues=standing_index_clues(facts, "silent_quorum"),
     )
 

@@ -19,12 +19,13 @@ def _find(facts: Facts) -> Iterator[Finding]:
     leader = facts.leadership.leader or ""
     if not evidence.capabilities.restarts_log or facts.writes.writes is Writes.WORKING:
         return
+
     status = evidence.status(leader)
     earlier = facts.recent(cause="snapshot_stall")
     if status is None:
-        for fallen in find_regressions(facts, lambda _node: earlier):
-            text = f"The commit index of {fallen.nodes[0]} fell below {fallen.detail}."
-            yield replace(fallen, nodes=(), text=text, detail="", is_probable=True)
+        for regression in find_regressions(facts, lambda _node: earlier):
+            text = f"The commit index of {regression.nodes[0]} fell below {regression.detail}."
+            yield replace(regression, nodes=(), text=text, detail="", is_probable=True)
     elif facts.writes.writes is Writes.STOPPED and status.log_end is not None and status.commit_index is not None:
         goes_on = earlier is not None and earlier.value == status.commit_index
         if status.log_end < status.commit_index or goes_on:

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from itertools import combinations
 
+from helios_desktop.core.cluster.health.leader import settled_since_ns
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Rule, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
@@ -16,11 +17,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if observer.report.has_role(Role.LEADER)
     }
     for (node, first), (other, second) in combinations(leaders.items(), 2):
-        since_ns = max(
-            known.at_ns for report in (first, second) for known in (report.role, report.term) if known is not None
-        )
+        since_ns = max(settled_since_ns(first), settled_since_ns(second))
         if min(first.reported_ns, second.reported_ns) < since_ns:
             continue  # one of the claims may be over
+
         if first.present_term is not None and first.present_term == second.present_term:
             text = f"{node} and {other} both claim leadership in term {first.present_term}."
         elif _voters(first) != _voters(second) and all(
@@ -29,6 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             text = f"{node} and {other} both lead, each with a majority of its own member list."
         else:
             continue
+
         yield Finding(
             nodes=(node, other),
             text=f"{text} Writes to one of them will be lost.",
@@ -39,27 +40,29 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _voters(report: MemberReport) -> set[str]:
-    return set() if report.members is None else {member.id for member in report.members.value if not member.is_learner}
+    if report.members is None:
+        return set()
+    return {member.id for member in report.members.value if not member.is_learner}
 
 
 def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
     """Return whether a majority of a leader's own list has followed it since then. A cut-off leader has none."""
     report = facts.evidence.valid[leader].report
-    contacts = facts.evidence.contacts(leader)
-    commits = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
-    following = {leader} | {
-        node
-        for node in _voters(report)
-        if (status := facts.evidence.status(node)) is not None
-        and status.after_ns > since_ns
-        and status.leader == leader
-    }
-    following |= {
-        node
-        for node, contact in contacts.items()
-        if not contact.is_lost and (contact.contact_ns or 0) > since_ns and facts.evidence.status(node) is None
-    }
-    return bool(commits) and (len(commits) > 1 or 2 * len(following & _voters(report)) > len(_voters(report)))
+    commit_indices = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
+    if not commit_indices:
+        return False
+    if len(commit_indices) > 1:
+        return True
+
+    def follows(node: str) -> bool:
+        if (status := facts.evidence.status(node)) is not None:
+            return status.after_ns > since_ns and status.leader == leader
+        contact = facts.evidence.contacts(leader).get(node)
+        return contact is not None and not contact.is_lost and (contact.contact_ns or 0) > since_ns
+
+    voters = _voters(report)
+    votes = sum(node == leader or follows(node) for node in voters)
+    return 2 * votes > len(voters)
 
 
 RULE = Rule(

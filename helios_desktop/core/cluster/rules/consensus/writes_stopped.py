@@ -11,16 +11,17 @@ from helios_protocol.names import sorted_names
 
 def _find(facts: Facts) -> Iterator[Finding]:
     verdict = facts.writes
-    if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
-        leader = facts.leadership.leader or ""
-        blocked = verdict.blocked
-        node = leader if leader in blocked else min(blocked, default="")
-        alike = sorted_names(
-            other for other, why in blocked.items() if why == blocked[node] and node not in (other, leader)
-        )
-        text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
-        text += f" The same goes for {members_text(alike)}." if alike else ""
-        yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+    if verdict.writes is not Writes.STOPPED or facts.leadership.exists is False:
+        return
+
+    leader = facts.leadership.leader or ""
+    blocked = verdict.blocked
+    node = leader if leader in blocked else min(blocked, default="")
+    text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
+    others = sorted_names(other for other, why in blocked.items() if other != node and why == blocked[node])
+    if others and node != leader:
+        text += f" The same goes for {members_text(others)}."
+    yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
 
 RULE = Rule(

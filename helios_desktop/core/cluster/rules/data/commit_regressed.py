@@ -11,8 +11,8 @@ from helios_desktop.core.model.incident import Span
 
 def _find(facts: Facts) -> Iterator[Finding]:
     valid = facts.evidence.valid
-    snapshots = (observer.report.snapshot for observer in valid.values())
-    may_have_snapshot = facts.leadership.leader not in valid or any(known and known.value.index for known in snapshots)
+    snapshots = (observer.report.snapshot.value for observer in valid.values() if observer.report.snapshot)
+    may_have_snapshot = facts.leadership.leader not in valid or any(snapshot.index for snapshot in snapshots)
     # On the Go server, the indices fall after a snapshot: see `snapshot_stall`.
     if not (facts.evidence.capabilities.restarts_log and may_have_snapshot) or facts.writes.writes is Writes.WORKING:
         yield from find_regressions(facts, lambda node: facts.recent(node, "commit_regressed"))
@@ -29,10 +29,13 @@ def find_regressions(facts: Facts, last_finding: Callable[[str], Span | None]) -
     for node, observer in facts.evidence.valid.items():
         report = observer.report
         # Before this connection, it may have been another process.
-        statuses = [status for status in report.statuses if status.at_ns >= (observer.connection.opened_ns or 0)]
+        opened_ns = observer.connection.opened_ns or 0
+        statuses = [status for status in report.statuses if status.at_ns >= opened_ns]
         indices = [status.commit_index for status in statuses if status.commit_index is not None]
         earlier = last_finding(node)
-        highest = max(0, 0 if earlier is None else int(earlier.value or 0), *indices)
+        earlier_highest = 0 if earlier is None else int(earlier.value or 0)
+        highest = max(0, earlier_highest, *indices)
+
         # One status can be late, and only a later uptime shows that there was no restart.
         if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:
             continue

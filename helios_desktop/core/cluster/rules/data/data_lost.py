@@ -9,16 +9,19 @@ from helios_desktop.core.model.health import Finding, Health
 
 def _find(facts: Facts) -> Iterator[Finding]:
     confirmed = [loss for loss in facts.state.data_losses if loss.value.is_confirmed]
-    of_cluster = [loss for loss in confirmed if not loss.value.node]
-    for found in of_cluster[-1:] or [loss for loss in confirmed if loss.value.node in facts.members]:
-        node = found.value.node
+    cluster_losses = [loss for loss in confirmed if not loss.value.node]
+    member_losses = [loss for loss in confirmed if loss.value.node in facts.members]
+    losses = [cluster_losses[-1]] if cluster_losses else member_losses
+
+    for loss in losses:
+        node = loss.value.node
         yield Finding(
             nodes=(node,) if node else (),
-            text=f"{node or 'The cluster'} came back with older data or none: {found.value.detail}.",
+            text=f"{node or 'The cluster'} came back with older data or none: {loss.value.detail}.",
             level=Health.DEGRADED if node else Health.CRITICAL,
-            evidence=found.observation,
-            since_ns=found.at_ns,
-            detail=found.value.detail,
+            evidence=loss.observation,
+            since_ns=loss.at_ns,
+            detail=loss.value.detail,
         )
 
 

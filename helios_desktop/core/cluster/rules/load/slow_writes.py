@@ -15,7 +15,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         nodes = tuple(sorted_names(facts.writes.troubled))
         text = f"The writes of clients wait or fail on {members_text(nodes)}."
         clues = [Clue(kind="slow_writes", node=nodes[0] if len(nodes) == 1 else "", text=text)]
-        if any(measurement.failed for node in nodes for measurement in facts.evidence.measurements(node)[-1:]):
+        per_member = map(facts.evidence.measurements, nodes)
+        if any(measurements[-1].failed for measurements in per_member if measurements):
             clues.append(Clue(kind=FAILED_CLUE))
         yield Finding(nodes=nodes, text=text, clues=tuple(clues))
 

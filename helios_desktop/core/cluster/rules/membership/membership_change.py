@@ -1,6 +1,6 @@
 """Members are added or removed."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain, groupby
 from typing import Final
 
@@ -25,33 +25,49 @@ def _find(facts: Facts) -> Iterator[Finding]:
     recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
     if not recent:
         return
+
     earlier = facts.recent(cause="membership_change")
     since_ns = min(change.at_ns for change in recent) if earlier is None else earlier.since_ns
     by_kind = [changes(facts, kind, facts.now_ns - since_ns + NS) for kind in ("removed", "added")]
-    marks = [_mark(facts, change, number) for found in by_kind for number, change in enumerate(found)]
-    phrases = []
-    for kind, alike in groupby(sorted(chain(*by_kind), key=lambda change: change.at_ns), lambda change: change.kind):
-        names = sorted_names({change.node for change in alike})
-        are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
-        role = " as a learner" if len(names) == 1 else " as learners"
-        phrases.append(f"{members_text(names)} {kind}{role if are_learners else ''}")
-    if len(phrases) > _MAX_PHRASES:
-        phrases[: 1 - _MAX_PHRASES] = ["…"]
-    text = "The member list was changed."
+    marks = [_mark(facts, change, number) for group in by_kind for number, change in enumerate(group)]
+    detail = _changes_text(facts, chain(*by_kind), since_ns)
+
     if waiting:
         text = f"{waiting[0].node} is not participating yet."
-    level = Health.DEGRADED if waiting else Health.HEALTHY
-    clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text), *marks]
+        level = Health.DEGRADED
+        clue_kind = "membership_change"
+        lingers_ns = 0
+    else:
+        text = "The member list was changed."
+        level = Health.HEALTHY
+        clue_kind = "membership_change:note"
+        lingers_ns = facts.now_ns - max(change.at_ns for change in recent)
+
+    clues = [Clue(kind=clue_kind, text=text), *marks]
     clues += local_clues(facts, "membership_change", "")
     for node in sorted({change.node for change in recent} & facts.evidence.valid.keys()):
         if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
-            shown = f"{node} gets the data as a snapshot."
+            clue_text = f"{node} gets the data as a snapshot."
             report = facts.evidence.valid[node].report
-            clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
-    lingers_ns = 0 if waiting else facts.now_ns - max(change.at_ns for change in recent)
-    yield Finding(
-        text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=", ".join(phrases), clues=tuple(clues)
-    )
+            clues.append(Clue(kind="membership_change:snapshot", node=node, text=clue_text, message=report.measured))
+
+    yield Finding(text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=detail, clues=tuple(clues))
+
+
+def _changes_text(facts: Facts, member_changes: Iterable[MemberChange], since_ns: int) -> str:
+    """Return the last changes in the order of time, such as `n1 removed, n4 added as a learner`."""
+    phrases = []
+    oldest_first = sorted(member_changes, key=lambda change: change.at_ns)
+    for kind, group in groupby(oldest_first, lambda change: change.kind):
+        names = sorted_names({change.node for change in group})
+        phrase = f"{members_text(names)} {kind}"
+        if kind == "added" and all(_was_learner(facts, node, since_ns) for node in names):
+            phrase += " as a learner" if len(names) == 1 else " as learners"
+        phrases.append(phrase)
+
+    if len(phrases) > _MAX_PHRASES:
+        phrases = ["…", *phrases[1 - _MAX_PHRASES :]]
+    return ", ".join(phrases)
 
 
 def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:

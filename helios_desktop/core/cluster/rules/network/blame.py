@@ -21,12 +21,14 @@ def blame(facts: Facts, cause: str, bad: Mapping[str, Finding], is_good: Mapping
         is_good: By follower id, whether each measured link clearly works.
     """
     leader = facts.leadership.leader or ""
-    others = [is_good[peer] for peer in is_good.keys() - bad.keys()]
-    unexplained = [peer for peer in bad if not any(others) and facts.recent(peer, cause) is None]
+    other_peers = is_good.keys() - bad.keys()
+    has_good_link = any(is_good[peer] for peer in other_peers)
+    unexplained = [peer for peer in bad if not has_good_link and facts.recent(peer, cause) is None]
+
     for peer, finding in bad.items():
         if peer not in unexplained:
             yield replace(finding, nodes=(peer,))
         elif len(unexplained) > 1 or facts.recent(leader, cause):
             yield replace(finding, nodes=(leader,))
-        elif not others:  # otherwise, their next report decides
+        elif not other_peers:  # otherwise, their next report decides
             yield finding

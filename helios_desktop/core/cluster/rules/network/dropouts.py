@@ -1,6 +1,5 @@
 """Followers that lose their leader for a moment. A cut does not come and go like this, but packet loss does."""
 
-from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
@@ -25,7 +24,7 @@ def dropouts_ns(facts: Facts, node: str) -> list[EpochNs]:
     spans = facts.state.role_spans.get(node, ())[-_MAX_SPANS:]
     return [
         span.since_ns
-        for (before, span), (_same, after) in pairwise(pairwise(spans))
+        for before, span, after in zip(spans, spans[1:], spans[2:], strict=False)
         if span.since_ns > since_ns
         and (before.role, span.role, after.role) == (Role.FOLLOWER, Role.CANDIDATE, Role.FOLLOWER)
         and after.term in (None, facts.leadership.term)

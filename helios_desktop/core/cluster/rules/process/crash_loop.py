@@ -30,15 +30,18 @@ def _find(facts: Facts) -> Iterator[Finding]:
     repeats = [restarts[-1] for restarts in series.values() if len(restarts) >= IN_TURN_RESTARTS]
     is_in_turn = any(earlier.at_ns < later.after_ns for earlier in repeats for later in repeats)
     needed = IN_TURN_RESTARTS if is_in_turn else CRASH_LOOP_RESTARTS
+
     for node, member in facts.members.items():
         restarts = series[node]
         if len(restarts) < needed:
             continue
+
         first = restarts[0]
         last = restarts[-1]
         interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
         enough_until_ns = restarts[-needed].at_ns + CRASH_LOOP_NS
         lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS, enough_until_ns - last.at_ns)
+
         is_down_again = member.is_lost and (member.since_ns or facts.now_ns) - last.at_ns <= RESTART_PAUSE_NS
         if is_down_again or facts.now_ns - last.at_ns < lingers_ns:
             count = len(restarts)

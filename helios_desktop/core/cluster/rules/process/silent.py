@@ -25,15 +25,15 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if silence.error:
             kind = "silent:without_status"
             detail = _WITHOUT_STATUS
-            shown = f"The gateway of {node} sent an error in place of the status."
+            clue_text = f"The gateway of {node} sent an error in place of the status."
         elif silence.is_refused:
             detail = _REFUSED
-            shown = f"Connection to {node} refused."
+            clue_text = f"Connection to {node} refused."
         else:
             detail = _UNANSWERED
-            shown = f"Connection to {node} failed."
+            clue_text = f"Connection to {node} failed."
         found = loss(member, f"{node} is not responding. {detail}.")
-        failure = [Clue(kind=kind, node=node, text=shown, message=found.evidence)] if found.evidence else []
+        failure = [Clue(kind=kind, node=node, text=clue_text, message=found.evidence)] if found.evidence else []
         yield replace(found, detail=detail, clues=(*failure, Clue(kind=LOST_CLUE, node=node)))
 
 

@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.rules.lost_members import (
     loss,
     lost_members,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, is_back
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, Words, is_back
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
@@ -104,7 +104,7 @@ _VARIANTS: Final = {
     "reported": Variant("{who} {was} not running, as {its} gateway{pl} reported", (_START, _READ_LOG), (_READ_LOG,)),
     "crashed": Variant("the process{es} of {who} crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
     "killed": Variant("the process{es} of {who} {was} killed or crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
-    "shut_down": Variant(words=("Stopped", "{nodes} {is} stopped", "{nodes} {was} stopped{duration}")),
+    "shut_down": Variant(words=Words("Stopped", "{nodes} {is} stopped", "{nodes} {was} stopped{duration}")),
     "machine_lost": Variant("the machine{pl} of {who} {was} probably lost"),
 }
 
