@@ -433,11 +433,15 @@ class Event(Struct, frozen=True, gc=False):
         """Whether a change was not observed when it happened, so that it is only known to have happened by `at_ns`."""
         if not (self.is_derived and isinstance(self.body, _CHANGES)) or self.after_ns == self.at_ns:
             return False
-        own = [shown for shown in self.evidence if shown.observer == self.observation.observer]
-        after_ns = own[-2].received_ns if len(own) > 1 else self.after_ns
+
+        own_evidence = [report for report in self.evidence if report.observer == self.observation.observer]
+        after_ns = own_evidence[-2].received_ns if len(own_evidence) > 1 else self.after_ns
         if isinstance(self.body, LeaderChange) and (self.body.old_leader is None or after_ns is None):
             return self.body.old_leader is not None  # the first leader is no change
-        return len({shown.epoch for shown in own}) > 1 or self.at_ns - (after_ns or self.at_ns) > 2 * STATUS_PERIOD_NS
+
+        has_reconnected = len({report.epoch for report in own_evidence}) > 1
+        unobserved_ns = self.at_ns - after_ns if after_ns else 0
+        return has_reconnected or unobserved_ns > 2 * STATUS_PERIOD_NS
 
     @property
     def severity(self) -> Severity:

@@ -308,8 +308,8 @@ def types_by_synonym(word: str, *, is_prefix: bool) -> list[str]:
 
     With `is_prefix`, a synonym that begins with `word` also counts.
     """
-    return [
-        name
-        for name, known in EVENT_TYPES.items()
-        if any(synonym == word or (is_prefix and synonym.startswith(word)) for synonym in known.synonyms.split())
-    ]
+
+    def matches(synonym: str) -> bool:
+        return synonym.startswith(word) if is_prefix else synonym == word
+
+    return [name for name, event_type in EVENT_TYPES.items() if any(map(matches, event_type.synonyms.split()))]

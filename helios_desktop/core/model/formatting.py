@@ -143,7 +143,10 @@ def signed_text(text: Callable[[float], str], difference: float) -> str:
         text: Formats the absolute value, such as `latency_text`.
         difference: The value, in the unit that `text` expects.
     """
-    return (_MINUS if difference < 0 else "+" if difference else "") + text(abs(difference))
+    magnitude = text(abs(difference))
+    if difference < 0:
+        return _MINUS + magnitude
+    return f"+{magnitude}" if difference else magnitude
 
 
 def two_digits(value: float) -> float:
@@ -175,7 +178,10 @@ def age_text(duration_ns: float) -> str:
         number, seconds = divmod(seconds, unit_s)
         if number or parts:
             parts.append((number, unit))
-    return " ".join(with_unit(count_text(number), unit) for number, unit in parts[:2] if number) or with_unit(0, "s")
+
+    if not parts:
+        return with_unit(0, "s")
+    return " ".join(with_unit(count_text(number), unit) for number, unit in parts[:2] if number)
 
 
 def rough_age_text(duration_ns: float) -> str:

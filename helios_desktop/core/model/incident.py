@@ -29,14 +29,14 @@ FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
 _ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
 _ABOUT_WRITES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
-"""While these last, the title itself says what happens to writes."""
+"""While a fault with one of these causes lasts, the title itself says what happens to writes."""
 _CAUSE_WORDS: Final = {
     "stopped": "down",
     "silent": "not responding",
     "disk_hangs": "hung disk",
     "data_differs": "different data",
 }
-"""For the causes whose names are not the words that users see."""
+"""The words that users see for a cause, if they differ from its name."""
 
 
 class Certainty(StrEnum):
@@ -103,14 +103,14 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def is_harmful(self) -> bool:
-        """Whether it ranks as an outage, whatever doubt its words keep. Otherwise it is a pause that may have been."""
+        """Whether this counts as an outage, even if it is worded with doubt. Otherwise it is only a possible pause."""
         if self.certainty is Certainty.LOCAL:
             return self.shortest_ns >= _SERIOUS_NS
         return self.has_minimum or self.is_lasting
 
     @property
     def is_end_seen(self) -> bool:
-        """Whether it is known to be over. One that a recording or a log cuts off ends where it was last seen."""
+        """Whether the outage is known to be over. If a recording or log cuts it off, it ends where it was last seen."""
         return self.ended_ns is not None and (self.is_begin_seen or self.ended_ns > self.lasted_until_ns)
 
     @property
@@ -204,18 +204,21 @@ class Outage(Struct, frozen=True, gc=False):
         Args:
             count: The total number of outages, of which this is the longest. For 0 or 1, the result is "".
         """
-        return f" ({'longest' if self.for_text else 'one'} of {count} interruptions)" if count > 1 else ""
+        if count <= 1:
+            return ""
+        which = "longest" if self.for_text else "one"
+        return f" ({which} of {count} interruptions)"
 
     @property
     def effect(self) -> str:
         """The outage's effect on writes, as a clause such as `writes were stopped` or `writes may have paused`."""
         if self.certainty is Certainty.LOCAL:
             return f"{self.observed_text} could not write"
-        if self.is_lasting and self.is_probable and self.for_text:
-            return "writes have probably been stopped"
-        if self.is_lasting:
-            return f"writes {'have been' if self.for_text else 'are'} {self.verb}"
-        return f"writes were {self.verb}" if self.has_minimum else "writes may have paused"
+        if not self.is_lasting:
+            return f"writes were {self.verb}" if self.has_minimum else "writes may have paused"
+        if not self.for_text:
+            return f"writes are {self.verb}"
+        return "writes have probably been stopped" if self.is_probable else f"writes have been {self.verb}"
 
     @property
     def past_effect(self) -> str:
@@ -239,7 +242,7 @@ class Outage(Struct, frozen=True, gc=False):
         Use it for an outage known from logs: they only show the time without a leader, and writes may have been
         stopped for longer.
         """
-        return f"{'there was' if self.is_proved else 'the observed members had'} no leader"
+        return "there was no leader" if self.is_proved else "the observed members had no leader"
 
 
 class Ending(StrEnum):
@@ -266,8 +269,9 @@ class Votes(Struct, frozen=True, gc=False):
 
 
 def count_interruptions(outages: Sequence[Outage]) -> int:
-    """Return the count for `Outage.among`. Beside a certain interruption, a pause that may have been is left out."""
-    return sum(outage.has_minimum or outage.is_lasting for outage in outages) or len(outages)
+    """Return the count for `Outage.among`. Possible pauses count only if there is no certain interruption."""
+    certain_count = sum(outage.has_minimum or outage.is_lasting for outage in outages)
+    return certain_count or len(outages)
 
 
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
@@ -484,7 +488,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     # What follows from the spans. It is stored, so that a later version shows the incident as it was recorded.
     faults: Annotated[tuple[Fault, ...], Meta(min_length=1)]
-    """In the order in which they began."""
+    """The faults, in the order in which they began."""
     title: Title = Title()
     is_planned: bool = False
     """All faults look like maintenance."""
@@ -526,8 +530,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     def alike(self, fault: Fault) -> list[Fault]:
         """Return the faults that have the same cause and the same status (lasting or over) as `fault`."""
-        same = (other for other in self.faults if other.cause == fault.cause)
-        return [other for other in same if (other.until_ns is None) == (fault.until_ns is None)]
+        same_cause = (other for other in self.faults if other.cause == fault.cause)
+        return [other for other in same_cause if (other.until_ns is None) == (fault.until_ns is None)]
 
     @property
     def severity(self) -> Severity:
@@ -544,17 +548,19 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """The spans, without the alarms about `withdrawn_outages`."""
         if not self.withdrawn_outages:
             return self.spans
-        withdrawn = [(outage.began_ns[0], outage.ended_ns or 0) for outage in self.withdrawn_outages]
-        return tuple(
-            span
-            for span in self.spans
-            if span.cause != "silent_quorum" or not any(since <= span.found_ns <= until for since, until in withdrawn)
-        )
+        periods = [(outage.began_ns[0], outage.ended_ns or 0) for outage in self.withdrawn_outages]
+
+        def is_withdrawn(span: Span) -> bool:
+            return span.cause == "silent_quorum" and any(since <= span.found_ns <= until for since, until in periods)
+
+        return tuple(span for span in self.spans if not is_withdrawn(span))
 
     @property
     def since_ns(self) -> EpochNs:
         """When the first fault or outage began, in epoch nanoseconds. It can change while the incident is open."""
-        return min([self.faults[0].since_ns, *(outage.began_ns[1] for outage in self.outages[:1])])
+        if not self.outages:
+            return self.faults[0].since_ns
+        return min(self.faults[0].since_ns, self.outages[0].began_ns[1])
 
     @property
     def is_begin_seen(self) -> bool:
@@ -564,7 +570,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def over_ns(self) -> EpochNs | None:
         """When the last fault or outage ended, in nanoseconds since the epoch; None while any trouble lasts."""
-        ends_ns = [*(fault.until_ns for fault in self.faults), *(outage.ended_ns for outage in self.outages)]
+        ends_ns = [fault.until_ns for fault in self.faults] + [outage.ended_ns for outage in self.outages]
         if not self.is_closed and (None in ends_ns or any(span.is_lasting for span in self.spans)):
             return None
         return max(filter(None, ends_ns), default=self.since_ns)
@@ -585,7 +591,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def ending(self) -> Ending | None:
         """How the last fault ended; None while the incident is open."""
-        return max(self.faults, key=lambda fault: fault.until_ns or 0).ending if self.is_closed else None
+        if not self.is_closed:
+            return None
+        return max(self.faults, key=lambda fault: fault.until_ns or 0).ending
 
     @property
     def outage(self) -> Outage | None:
@@ -595,9 +603,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def worst_ns(self) -> EpochNs:
         """The middle of the longest outage, or else of the main fault, since the Unix epoch."""
-        if (outage := self.outage) is not None and outage.shortest_ns:
+        outage = self.outage
+        if outage is not None and outage.shortest_ns:
             return outage.began_ns[1] + outage.shortest_ns // 2
-        return (self.main.since_ns + (self.main.until_ns or self.main.since_ns)) // 2
+        fault = self.main
+        return (fault.since_ns + (fault.until_ns or fault.since_ns)) // 2
 
     @property
     def outage_count(self) -> int:
@@ -626,14 +636,14 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             fault if fault.until_ns else replace(fault, until_ns=max(fault.since_ns, until_ns), is_end_seen=False)
             for fault in self.faults
         )
-        outages = (
-            replace(
-                outage, ended_ns=outage.lasted_until_ns, is_begin_seen=False
-            )  # which leaves it without an upper limit
-            if outage.ended_ns is None and outage.shortest_ns
-            else outage
-            for outage in self.outages
-        )
+
+        outages = []
+        for outage in self.outages:
+            if outage.ended_ns is None and outage.shortest_ns:
+                # Without `is_begin_seen`, the duration has no upper limit.
+                outages.append(replace(outage, ended_ns=outage.lasted_until_ns, is_begin_seen=False))
+            else:
+                outages.append(outage)
         return replace(self, is_closed=True, faults=tuple(faults), outages=tuple(outages))
 
     def faults_of(self, node: str, since_ns: EpochNs, until_ns: EpochNs) -> list[Fault]:
@@ -641,8 +651,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
         Both times are in nanoseconds since the epoch. A fault that only touches an end of the range is left out.
         """
-        own = (fault for fault in self.faults if fault.node == node)
-        return [fault for fault in own if fault.since_ns < until_ns and since_ns < (fault.until_ns or until_ns)]
+        faults = (fault for fault in self.faults if fault.node == node)
+        return [fault for fault in faults if fault.since_ns < until_ns and since_ns < (fault.until_ns or until_ns)]
 
     @property
     def is_countdown(self) -> bool:
@@ -665,8 +675,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             return "Writes were stopped for part of the time."
         if self.slow_s >= NOTICEABLE_S:
             return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
-        is_proved = self.wrote and not self.outages and self.unknown_s < NOTICEABLE_S and self.new_leader is None
-        return "Writes continued." if is_proved and self.is_begin_seen and not self.withdrawn_outages else ""
+        if self.outages or self.withdrawn_outages or self.new_leader is not None:
+            return ""
+        is_proved = self.wrote and self.is_begin_seen and self.unknown_s < NOTICEABLE_S
+        return "Writes continued." if is_proved else ""
 
     @property
     def sentence(self) -> str:
@@ -683,7 +695,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     def _worded(self, title: str) -> str:
         what, outage = self.clauses(title)
-        return f"{self.worst_outage}: {what}" if self.worst_outage else "; ".join(filter(None, (what, outage)))
+        if self.worst_outage:
+            return f"{self.worst_outage}: {what}"
+        return "; ".join(filter(None, (what, outage)))
 
     @property
     def worst_outage(self) -> str:
@@ -695,15 +709,18 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         is_about_data = any(fault.cause in _ABOUT_DATA for fault in self.faults)
         if outage is None or not outage.is_harmful or is_about_data:
             return ""
-        if outage.ended_ns is None:
-            is_lasting = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged
-            is_lasting = is_lasting and outage.certainty is not Certainty.LOCAL
-            return (
-                f"writes are {outage.verb}"
-                if is_lasting and outage.is_lasting and self.cause not in _ABOUT_WRITES
-                else ""
-            )
-        return self.clauses("")[1] if outage.weight[0] else ""
+
+        if outage.ended_ns is not None:
+            if outage.shortest_ns < NOTICEABLE_S * NS:
+                return ""
+            _what, phrase = self.clauses("")
+            return phrase
+
+        is_live_alarm = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged
+        is_cluster_stopped = outage.is_lasting and outage.certainty is not Certainty.LOCAL
+        if is_live_alarm and is_cluster_stopped and self.cause not in _ABOUT_WRITES:
+            return f"writes are {outage.verb}"
+        return ""
 
     def clauses(self, title: str) -> tuple[str, str]:
         """Return the two clauses of the incident's text.
@@ -715,21 +732,28 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             The title, with who took over if that is clear; and the phrase for the longest outage. The second clause is
             "" if there is no outage, the outage lasts, only some faults are over, or the first clause covers it.
         """
-        if len({fault.until_ns is None for fault in self.faults}) > 1:
+        lasting_count = sum(fault.until_ns is None for fault in self.faults)
+        if 0 < lasting_count < len(self.faults):
             return title, ""  # the effects of an earlier fault would seem to be those of the present fault
+
         has_led = any(fault.was_leader for fault in self.alike(self.faults[-1]))
-        is_clear = has_led and self.new_leader not in (None, *self.nodes)
-        is_clear = is_clear and all(outage.ended_ns for outage in self.outages)
-        what = f"{title}; {self.new_leader} took over" if is_clear else title
+        has_successor = has_led and self.new_leader not in (None, *self.nodes)
+        what = title
+        if has_successor and all(outage.ended_ns for outage in self.outages):
+            what += f"; {self.new_leader} took over"
+
         outage = self.outage
         if outage is None or outage.ended_ns is None:
             return what, ""
         among = outage.among(self.outage_count)
         if not (self.is_logged and outage.is_leaderless):
             return what, outage.phrase + among
+
+        phrase = outage.leaderless_effect + outage.for_text + among
         if all(fault.cause in {"no_leader", "no_quorum_logged"} for fault in self.faults):
-            return "; ".join(filter(None, (outage.leaderless_effect + outage.for_text + among, self.main.detail))), ""
-        return what, outage.leaderless_effect + outage.for_text + among
+            what = f"{phrase}; {self.main.detail}" if self.main.detail else phrase
+            return what, ""
+        return what, phrase
 
     def record(self) -> dict[str, object]:
         """Return the incident as a JSON object, with times in RFC 3339 and None for missing values.
@@ -742,6 +766,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         outage = self.outage
         votes = self.votes
         ending = self.ending
+
         return {
             "id": f"{self.subject}-{self.opened_ns // NS}",
             "cause": main.cause,
@@ -752,9 +777,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             "probable": main.is_probable,
             "planned": self.is_planned,
             "new_leader": self.new_leader,
-            "outage_s": outage and outage.range_s,
-            "outage_proved": outage and outage.is_proved,
-            "votes": votes and {"left": votes.left, "voters": votes.voters, "quorum": votes.quorum},
+            "outage_s": None if outage is None else outage.range_s,
+            "outage_proved": None if outage is None else outage.is_proved,
+            "votes": None if votes is None else {"left": votes.left, "voters": votes.voters, "quorum": votes.quorum},
             "detail": plain_numbers(main.detail) or None,
             "value": main.value,
             "faults": [fault.record() for fault in self.faults],

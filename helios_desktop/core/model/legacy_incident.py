@@ -16,7 +16,7 @@ from helios_protocol.timestamps import NS
 _MAX_COPIED_BYTES: Final = 1_000_000
 """Each member gets a copy of the cause and the detail. A manipulated file could fill the memory with them."""
 _UNPROVED_OUTAGE: Final = re.compile(rb'"is_proved":false(?=,"is_begin_seen":([^{}]{0,300}))')
-"""Cannot match inside a JSON string, whose quotes are escaped."""
+"""This pattern cannot match inside a JSON string, whose quotes are escaped."""
 _Natural = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 
@@ -44,27 +44,32 @@ def upgraded_incident(stored: object) -> object:
     """
     if not isinstance(stored, dict) or "phrases" not in stored:
         return stored
+
     old = msgspec.convert(stored, _OldIncident)
     since_ns = old.since_ns
     over_ns = old.until_ns or old.back_ns
     last_ns = over_ns or since_ns
+
     word = "for" if old.times == 1 else "on and off for"
-    word += " at least" if stored.get("is_logged") and not stored.get("is_begin_seen") else ""
+    if stored.get("is_logged") and not stored.get("is_begin_seen"):
+        word += " at least"
     duration = f" {word} {length_text(since_ns, last_ns)}" if last_ns - since_ns >= NS else ""
     present, past = old.phrases
     if stored.get("ending") == "removed":
         past += f", until {'it was' if len(old.nodes) == 1 else 'they were'} removed"
-    shared = {key: stored[key] for key in (*Fault.__struct_fields__, "lingers_ns") if stored.get(key) is not None}
-    if len(msgspec.json.encode(shared)) * len(old.nodes) > _MAX_COPIED_BYTES:
+
+    fault_fields = {key: stored[key] for key in (*Fault.__struct_fields__, "lingers_ns") if stored.get(key) is not None}
+    if len(msgspec.json.encode(fault_fields)) * len(old.nodes) > _MAX_COPIED_BYTES:
         raise msgspec.ValidationError("the incident is too large")
-    faults = [shared | {"node": node, "until_ns": over_ns} for node in old.nodes or ("",)]
-    held = {"until_ns": last_ns, "found_ns": since_ns, "last_ns": last_ns, "is_open": over_ns is None}
+    faults = [fault_fields | {"node": node, "until_ns": over_ns} for node in old.nodes or ("",)]
+    span_fields = {"until_ns": last_ns, "found_ns": since_ns, "last_ns": last_ns, "is_open": over_ns is None}
+
     return stored | {
         "opened_ns": since_ns,
         "active_ns": last_ns,
         "is_closed": old.until_ns is not None,
         "faults": faults,
-        "spans": [fault | held for fault in faults],
+        "spans": [fault | span_fields for fault in faults],
         "outages": [] if old.outage is None else [old.outage],
         "unlisted_outages": max(0, old.outages - 1),
         "title": {

@@ -109,11 +109,13 @@ def _peer_change(change: PeerChange) -> str:
 @message_summary.register
 def _latency(latency: Latency) -> str:
     """Return one line with the `stats_summary` per kind of RPC, or else per peer, or `no latency reported`."""
-    by_name = latency.aggregated or {
-        name: stats
-        for name, peer in sorted((latency.peers or {}).items(), key=lambda item: name_order(item[0]))
-        if (stats := peer.append_entries or peer.aggregated) is not None
-    }
+    by_name = dict(latency.aggregated or {})
+    if not by_name and latency.peers:
+        for name in sorted(latency.peers, key=name_order):
+            peer = latency.peers[name]
+            stats = peer.append_entries or peer.aggregated
+            if stats is not None:
+                by_name[name] = stats
     return "; ".join(f"{name} {stats_summary(stats)}" for name, stats in by_name.items()) or "no latency reported"
 
 

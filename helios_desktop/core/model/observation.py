@@ -355,6 +355,8 @@ def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
     """
     line = _log_fields(observation)
     fields = (f"{key}={value}" for key, value in line.items() if key not in _NOT_QUOTED and not isinstance(value, dict))
-    text = " ".join(" ".join([str(line.get("msg", "")), *fields]).split())
-    text = text if len(text) <= _MAX_QUOTE else f"{text[:_MAX_QUOTE]}…"
+    text = " ".join([str(line.get("msg", "")), *fields])
+    text = " ".join(text.split())
+    if len(text) > _MAX_QUOTE:
+        text = f"{text[:_MAX_QUOTE]}…"
     return _MEMBER_ID.sub(lambda id_: f"{id_[0]} [{names[id_[0]]}]" if id_[0] in names else id_[0], text)

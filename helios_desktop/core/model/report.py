@@ -69,9 +69,8 @@ def safe_name(name: str) -> str:
     """
     if len(name) <= MAX_TEXT and name.isprintable():
         return name
-    return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in name[:MAX_TEXT])[
-        :MAX_TEXT
-    ]
+    escaped = "".join(character if character.isprintable() else ascii(character)[1:-1] for character in name[:MAX_TEXT])
+    return escaped[:MAX_TEXT]
 
 
 class Sourced(Struct, Generic[T], frozen=True, gc=False):

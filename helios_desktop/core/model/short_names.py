@@ -50,12 +50,17 @@ class ShortNames:
         short = self.of(name)
         if fits(short):
             return short
-        shared = len(common_prefix([self._prefix, short[:-1]]))
-        for start in range(2, shared + 1):
+
+        prefix_length = len(common_prefix([self._prefix, short[:-1]]))
+        for start in range(2, prefix_length + 1):
             if fits(cut := f"…{short[start:]}"):
                 return cut
-        rest = f"…{short[shared:]}" if shared > 1 else short
-        return next((cut for end in range(len(rest) - 2, 2, -1) if fits(cut := f"{rest[:end]}…")), rest[:3])
+
+        rest = f"…{short[prefix_length:]}" if prefix_length > 1 else short
+        for end in range(len(rest) - 2, 2, -1):
+            if fits(cut := f"{rest[:end]}…"):
+                return cut
+        return rest[:3]
 
 
 def short_names(names: Iterable[str]) -> ShortNames:
