@@ -35,7 +35,7 @@ from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
-_QUOTED: Final = 10_000
+_MAX_QUOTE_LENGTH: Final = 10_000
 """How many characters are kept of a message that was not understood."""
 
 Gaps = tuple[Gap, ...]
@@ -64,6 +64,7 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
     traffic = before.traffic
     freshness = before.freshness
     is_status = status is not None and status.observation is observation
+
     if observation.epoch != connection.epoch:
         connection = replace(connection, epoch=observation.epoch)
     if observation.kind in {Kind.FRAME, Kind.REST, Kind.LOG}:
@@ -74,6 +75,9 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         traffic = replace(traffic, rtt_ns=reading.rtt_ns, clock_offset_ns=reading.clock_offset_ns)
         if connection.is_catching_up:  # the response to a ping follows the messages that the server repeats
             connection = replace(connection, is_catching_up=False)
+    if reading.topics is not None:
+        traffic = _subscribe(traffic, reading.topics, now_ns)
+
     after = replace(
         before,
         memory=reading.memory,
@@ -82,20 +86,24 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         # A frame without a type is not a message, so it says nothing about the server.
         is_simulated=frame.simulated if frame is not None and frame.type else before.is_simulated,
         connection=connection,
-        traffic=traffic if reading.topics is None else _subscribe(traffic, reading.topics, now_ns),
+        traffic=traffic,
     )
+
     if is_status:
         is_late = now_ns - (freshness.last_status_ns or 0) > after.valid_ns
         freshness = Freshness(now_ns, steady_ns=now_ns if is_late else freshness.steady_ns, is_stale=False)
         after = replace(after, freshness=freshness, raft_disabled=None)
     elif reading.is_status_withdrawn:
         after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))
+
     if reading.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
     if reading.is_partly_parsed:
-        after = replace(after, skipped=one_line(", ".join(frame.unread if frame else ())) or "a part")
+        unread_fields = ", ".join(frame.unread) if frame else ""
+        after = replace(after, skipped=one_line(unread_fields) or "a part")
     if reason := _why_not_understood(reading):
-        after = replace(after, not_understood=Sourced(reason, replace(observation, text=observation.text[:_QUOTED])))
+        quote = replace(observation, text=observation.text[:_MAX_QUOTE_LENGTH])
+        after = replace(after, not_understood=Sourced(reason, quote))
     return after
 
 
@@ -111,29 +119,31 @@ def _why_not_understood(reading: Reading[Any]) -> str:
 def _count(
     traffic: Traffic, reading: Reading[Any], observation: Observation, *, is_status: bool, has_topics: bool
 ) -> Traffic:
-    known = traffic.counters
+    counters = traffic.counters
     frame = reading.frame
     now_ns = observation.received_ns
-    by_type = known.by_type
     body_type = None if frame is None else type(frame.body)
+
+    by_type = counters.by_type
     if frame is not None:
         name = "malformed" if reading.is_malformed else frame.type
         if name not in by_type and len(by_type) >= MAX_MESSAGE_TYPES:
             name = OTHER_TYPES  # a hostile server could invent a new type for each message
         by_type = {**by_type, name: by_type.get(name, 0) + 1}
     counters = replace(
-        known,
+        counters,
         by_type=by_type,
-        unknown=known.unknown + (body_type is Unknown),
-        partly_parsed=known.partly_parsed + reading.is_partly_parsed,
-        out_of_order=known.out_of_order + reading.is_out_of_order,
-        missed_statuses=known.missed_statuses + reading.missed_statuses,
-        rest_responses=known.rest_responses + (observation.kind is Kind.REST),
-        rest_failures=known.rest_failures + reading.is_error,
-        pushed=known.pushed + (body_type in PUSHED),
+        unknown=counters.unknown + (body_type is Unknown),
+        partly_parsed=counters.partly_parsed + reading.is_partly_parsed,
+        out_of_order=counters.out_of_order + reading.is_out_of_order,
+        missed_statuses=counters.missed_statuses + reading.missed_statuses,
+        rest_responses=counters.rest_responses + (observation.kind is Kind.REST),
+        rest_failures=counters.rest_failures + reading.is_error,
+        pushed=counters.pushed + (body_type in PUSHED),
     )
     if frame is None and has_topics:
         return replace(traffic, counters=counters)  # it only stands in for a message
+
     # The statuses of a source that is polled count as those of a subscription.
     if frame is not None:
         topic = topic_of(frame.type)
@@ -143,12 +153,11 @@ def _count(
         topic = None
     topics = traffic.topics
     if topic is not None:
-        seen = topics[topic]
+        old = topics[topic]
         # A message that was sent before its topic was turned off confirms nothing.
-        topics = {
-            **topics,
-            topic: replace(seen, is_confirmed=seen.requested, count=seen.count + 1, last_seen_ns=now_ns),
-        }
+        new = replace(old, is_confirmed=old.requested, count=old.count + 1, last_seen_ns=now_ns)
+        topics = {**topics, topic: new}
+
     return replace(
         traffic,
         last_ns=now_ns,
@@ -160,19 +169,16 @@ def _count(
     )
 
 
-def _subscribe(traffic: Traffic, wanted: frozenset[Topic], now_ns: int) -> Traffic:
-    topics = {
-        topic: known
-        if known.is_confirmed and known.requested == (topic in wanted)
-        else replace(
-            known,
-            requested=topic in wanted,
-            requested_ns=now_ns,
-            resumed_ns=now_ns if topic in wanted and not known.requested else known.resumed_ns,
-            is_confirmed=False,
+def _subscribe(traffic: Traffic, wanted_topics: frozenset[Topic], now_ns: int) -> Traffic:
+    topics = dict(traffic.topics)
+    for topic, old in traffic.topics.items():
+        is_wanted = topic in wanted_topics
+        if old.is_confirmed and old.requested == is_wanted:
+            continue
+        resumed_ns = now_ns if is_wanted and not old.requested else old.resumed_ns
+        topics[topic] = replace(
+            old, requested=is_wanted, requested_ns=now_ns, resumed_ns=resumed_ns, is_confirmed=False
         )
-        for topic, known in traffic.topics.items()
-    }
     return replace(traffic, topics=topics)
 
 
@@ -182,7 +188,7 @@ def close_connection(observer: ObserverState) -> ObserverState:
     The observer becomes stale, its subscriptions are unconfirmed, and `opened_ns`, `is_catching_up` and `raft_disabled`
     are cleared. The report, the counts and the connection's phase are kept.
     """
-    topics = {topic: replace(known, is_confirmed=False) for topic, known in observer.traffic.topics.items()}
+    topics = {topic: replace(old, is_confirmed=False) for topic, old in observer.traffic.topics.items()}
     return replace(
         observer,
         raft_disabled=None,
@@ -201,17 +207,10 @@ def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
     """
     traffic = _update_rates(observer.traffic, now_ns)
     if observer.connection.phase is Phase.LIVE:
-        confirmed = {
-            topic: replace(known, is_confirmed=True)
-            for topic, known in traffic.topics.items()
-            if not known.requested
-            and not known.is_confirmed
-            and now_ns - max(known.requested_ns or 0, known.last_seen_ns or 0) >= _UNSUBSCRIBED_NS
-        }
-        if confirmed:
-            traffic = replace(traffic, topics={**traffic.topics, **confirmed})
+        traffic = _confirm_unsubscribes(traffic, now_ns)
     if traffic is not observer.traffic:
         observer = replace(observer, traffic=traffic)
+
     freshness = observer.freshness
     last_ns = observer.connection.opened_ns if freshness.last_status_ns is None else freshness.last_status_ns
     if not freshness.is_stale and last_ns is not None and now_ns - last_ns > observer.stale_after_ns:
@@ -219,23 +218,36 @@ def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
     return observer
 
 
+def _confirm_unsubscribes(traffic: Traffic, now_ns: int) -> Traffic:
+    confirmed = {}
+    for topic, subscription in traffic.topics.items():
+        if subscription.requested or subscription.is_confirmed:
+            continue
+        quiet_since_ns = max(subscription.requested_ns or 0, subscription.last_seen_ns or 0)
+        if now_ns - quiet_since_ns >= _UNSUBSCRIBED_NS:
+            confirmed[topic] = replace(subscription, is_confirmed=True)
+    return replace(traffic, topics={**traffic.topics, **confirmed}) if confirmed else traffic
+
+
 def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
     samples = traffic.rate_samples
     counts = tuple(topic.count for topic in traffic.topics.values())
     if samples and samples[-1].counts == counts and not any(topic.rate_hz for topic in traffic.topics.values()):
         return traffic
+
     since_ns = now_ns - _RATE_WINDOW_NS
     begin = 0
     while begin + 1 < len(samples) and samples[begin + 1].at_ns <= since_ns:
         begin += 1
     samples = (*samples[begin:], RateSample(now_ns, counts))
+
     base = samples[0]
     # There are no samples while nothing arrives, so the last old one counts as if it were at the window's start.
     passed_s = min(max(now_ns - base.at_ns, NS), _RATE_WINDOW_NS) / NS
     topics = {}
-    for (topic, known), count in zip(traffic.topics.items(), base.counts, strict=True):
-        rate_hz = (known.count - count) / passed_s
-        topics[topic] = known if known.rate_hz == rate_hz else replace(known, rate_hz=rate_hz)
+    for (topic, subscription), base_count in zip(traffic.topics.items(), base.counts, strict=True):
+        rate_hz = (subscription.count - base_count) / passed_s
+        topics[topic] = subscription if subscription.rate_hz == rate_hz else replace(subscription, rate_hz=rate_hz)
     return replace(traffic, rate_samples=samples, topics=topics)
 
 
@@ -279,7 +291,7 @@ def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
     """Return `gaps` with `gap` appended. Beyond `MAX_SPANS`, the oldest ended gap is dropped, or else the oldest."""
     if len(gaps) < MAX_SPANS:
         return (*gaps, gap)
-    oldest = next((at for at, known in enumerate(gaps) if known.until_ns is not None), 0)
+    oldest = next((index for index, other in enumerate(gaps) if other.until_ns is not None), 0)
     return (*gaps[:oldest], *gaps[oldest + 1 :], gap)
 
 
@@ -299,18 +311,18 @@ def end_gap(
     Returns:
         All gaps, and the gap that ended; `(gaps, None)` if no such gap is open.
     """
-    at = _open_gap(gaps, observer, cause, topic)
-    if at is None:
+    index = _open_gap(gaps, observer, cause, topic)
+    if index is None:
         return gaps, None
-    ended = replace(gaps[at], until_ns=max(now_ns, gaps[at].since_ns), lost=lost)
-    return (*gaps[:at], ended, *gaps[at + 1 :]), ended
+    ended_gap = replace(gaps[index], until_ns=max(now_ns, gaps[index].since_ns), lost=lost)
+    return (*gaps[:index], ended_gap, *gaps[index + 1 :]), ended_gap
 
 
 def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int | None:
-    for at in range(len(gaps) - 1, -1, -1):
-        gap = gaps[at]
+    for index in reversed(range(len(gaps))):
+        gap = gaps[index]
         if gap.until_ns is None and gap.observer == observer and gap.cause == cause and gap.topic == topic:
-            return at
+            return index
     return None
 
 
@@ -349,11 +361,12 @@ def gaps_after(
     elif reading.is_resumed is not None:
         # If the server continued where the last connection ended, nothing was missed.
         gaps, ended = end_gap(gaps, now_ns, after.name, "disconnected", lost=0 if reading.is_resumed else None)
-    found = [] if ended is None else [ended]
+
+    ended_gaps = [] if ended is None else [ended]
     if reading.lost is None:
-        return gaps, found
-    lost = Gap(after.name, "lost", before.traffic.last_ns or now_ns, now_ns, lost=reading.lost or None)
-    return add_gap(gaps, lost), [lost, *found]
+        return gaps, ended_gaps
+    loss = Gap(after.name, "lost", before.traffic.last_ns or now_ns, now_ns, lost=reading.lost or None)
+    return add_gap(gaps, loss), [loss, *ended_gaps]
 
 
 def _gaps_after_phase_change(
@@ -372,6 +385,7 @@ def _gaps_after_phase_change(
         return gaps, None
     if after.connection.phase is Phase.CLOSED and after.node is not None and after.node not in state.members:
         return gaps, None  # the monitor disconnected because the member was removed
+
     # After a timeout, or if this machine was suspended, data has been missing since the last message.
     is_since_last = after.connection.cause in {Cause.SILENT, Cause.SLEPT}
     since_ns = before.traffic.last_ns if is_since_last and before.traffic.last_ns is not None else now_ns
@@ -394,8 +408,7 @@ def is_reported_down(observer: ObserverState) -> bool:
 def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int = STATUS_OVERDUE_NS) -> bool:
     """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`.
 
-    The result is False if the connection is not live, or the gateway reports that its
-    node is stopped.
+    The result is False if the connection is not live, or the gateway reports that its node is stopped.
     """
     topic = observer.traffic.topics[Topic.STATUS]
     opened_ns = observer.connection.opened_ns
@@ -420,11 +433,14 @@ def missing_status_cause(observer: ObserverState, now_ns: EpochNs) -> Cause:
     has_timed_out = observer.freshness.is_stale and observer.report.timed_out is not None
     if not (has_timed_out or is_missing_status(observer, now_ns, observer.stale_after_ns)):
         return Cause.NONE
-    measured = observer.report.measurements
-    if measured and measured[-1].is_defragmenting and now_ns - measured[-1].at_ns <= observer.stale_after_ns:
+
+    measurements = observer.report.measurements
+    latest = measurements[-1] if measurements else None
+    if latest is not None and latest.is_defragmenting and now_ns - latest.at_ns <= observer.stale_after_ns:
         return Cause.NONE
     if has_timed_out:
         return Cause.STATUS_TIMED_OUT
+
     last_ns = observer.freshness.last_status_ns
     opened_ns = observer.connection.opened_ns
     has_status = last_ns is not None and opened_ns is not None and last_ns >= opened_ns

@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.interval_means import next_mean
-from helios_desktop.core.cluster.ingest.present_values import present_latency
+from helios_desktop.core.cluster.ingest.present_values import present_latency, stats_by_rpc
 from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_protocol.timestamps import EpochNs
@@ -48,6 +48,7 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
     index = None if status is None else status.value.commit_index
     if index is None:
         return replace(after, commit_sample=None)
+
     is_steady = (
         previous is not None
         and previous.observation.epoch == after.connection.epoch
@@ -60,7 +61,8 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
 
 def _sample_latency(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
     last = None if before.connection.is_catching_up else present_latency(before, now_ns)
-    old, new = ((latency and latency.value.aggregated) or {} for latency in (last, after.report.latency))
+    old = stats_by_rpc(last)
+    new = stats_by_rpc(after.report.latency)
     means = {
         rpc: next_mean(before.interval_means.get(rpc, IntervalMean()), old.get(rpc), stats, now_ns)
         for rpc, stats in new.items()

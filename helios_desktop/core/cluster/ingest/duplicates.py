@@ -36,17 +36,20 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
         The body, and what is still missing, which a later status may add: "term", "address" or "".
     """
     if type(body) is StateChange:
-        old = body.old_state
-        known = observer.report.role
+        old_state = body.old_state
+        last_role = observer.report.role
         is_running = observer.report.stopped is None
-        if not old and known is not None and is_running and known.value is not role_of(body.new_state):
-            old = known.value.value.capitalize()
+        if not old_state and last_role is not None and is_running and last_role.value is not role_of(body.new_state):
+            old_state = last_role.value.value.capitalize()
         # The known term is not filled in: it is that of the old role.
-        return replace(body, old_state=old, term=max(0, body.term)), "" if body.term > 0 else "term"
+        missing = "" if body.term > 0 else "term"
+        return replace(body, old_state=old_state, term=max(0, body.term)), missing
+
     if type(body) is PeerChange and not body.peer_address:
         node = state.nodes.get(body.peer_id)
-        address = "" if node is None else node.address
-        return (replace(body, peer_address=address), "") if address else (body, "address")
+        if node is None or not node.address:
+            return body, "address"
+        return replace(body, peer_address=node.address), ""
     return body, ""
 
 
@@ -58,20 +61,21 @@ def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
         `pushed` itself if there is no such event within `SAME_CHANGE_WITHIN_NS`.
     """
     key = _key(pushed) if state.pending_events else None
-    known = None if key is None else state.pending_events.get(key)
-    if known is None or pushed.at_ns - known.event.at_ns > SAME_CHANGE_WITHIN_NS:
+    pending = None if key is None else state.pending_events.get(key)
+    if pending is None or pushed.at_ns - pending.event.at_ns > SAME_CHANGE_WITHIN_NS:
         return pushed
-    earlier = known.event
+    earlier = pending.event
     if not _is_same_change(earlier, pushed):
         return pushed
+
     # A server's report takes precedence over an inferred event, whose interval and evidence are kept.
-    first, second = (pushed, earlier) if earlier.is_derived and not pushed.is_derived else (earlier, pushed)
+    primary, secondary = (pushed, earlier) if earlier.is_derived and not pushed.is_derived else (earlier, pushed)
     return replace(
         earlier,
-        body=_fill_body(first.body, second.body),
-        timestamp=first.timestamp,
-        observer=first.observer,
-        observation=first.observation,
+        body=_fill_body(primary.body, secondary.body),
+        timestamp=primary.timestamp,
+        observer=primary.observer,
+        observation=primary.observation,
         evidence=(*earlier.evidence, pushed.observation),
         completes=earlier,
         is_pushed=True,
@@ -92,27 +96,33 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
     Returns:
         Completed copies of the events. The `completes` of each copy is the original event, which it replaces.
     """
-    if after.report.status is None or after.node is None or not any(p.missing for p in state.pending_events.values()):
+    if after.report.status is None or after.node is None:
         return ()
+    if not any(pending.missing for pending in state.pending_events.values()):
+        return ()
+
     status = after.report.status.value
-    found: list[tuple[PendingEvent, Fact]] = []
-    role = state.pending_events.get(("state_change", after.node, status.role))
-    if role and role.missing == "term" and isinstance(role.event.body, StateChange) and status.term:
-        found.append((role, replace(role.event.body, term=status.term)))
-    for peer in () if after.report.members is None else after.report.members.value:
-        added = state.pending_events.get(("peer_change", peer.id, "added"))
-        if added and added.missing == "address" and isinstance(added.event.body, PeerChange) and peer.address:
-            found.append((added, replace(added.event.body, peer_address=peer.address)))
+    completions: list[tuple[PendingEvent, Fact]] = []
+    push = state.pending_events.get(("state_change", after.node, status.role))
+    if push and push.missing == "term" and isinstance(push.event.body, StateChange) and status.term:
+        completions.append((push, replace(push.event.body, term=status.term)))
+
+    peers = () if after.report.members is None else after.report.members.value
+    for peer in peers:
+        push = state.pending_events.get(("peer_change", peer.id, "added"))
+        if push and push.missing == "address" and isinstance(push.event.body, PeerChange) and peer.address:
+            completions.append((push, replace(push.event.body, peer_address=peer.address)))
+
     return tuple(
         replace(
-            known.event,
+            pending.event,
             body=body,
-            evidence=(*known.event.evidence, observation),
-            completes=known.event,
+            evidence=(*pending.event.evidence, observation),
+            completes=pending.event,
             is_pushed=True,
         )
-        for known, body in found
-        if observation.received_ns - known.event.at_ns <= SAME_CHANGE_WITHIN_NS
+        for pending, body in completions
+        if observation.received_ns - pending.event.at_ns <= SAME_CHANGE_WITHIN_NS
     )
 
 
@@ -127,25 +137,28 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
         events: All events of that observation.
         missing: What the pushed event among them lacks, from `fill_push`; "" for nothing.
     """
-    kept: dict[PendingKey, PendingEvent] | None = None
+    pending_events: dict[PendingKey, PendingEvent] | None = None  # copied at the first change
     for event in events:
         key = _key(event) if event.body.__class__ in PUSHED else None
         if key is None:
             continue
         is_derived = event.is_derived
-        lacks = "" if is_derived or event.completes is not None else missing
-        may_be_completed = is_derived or lacks or type(event.body) is PeerChange
+        missing_field = "" if is_derived or event.completes is not None else missing
+        may_be_completed = is_derived or missing_field or type(event.body) is PeerChange
         if may_be_completed or key in state.pending_events:
-            kept = dict(state.pending_events) if kept is None else kept
-            kept.pop(key, None)
+            if pending_events is None:
+                pending_events = dict(state.pending_events)
+            pending_events.pop(key, None)
             if may_be_completed:
-                kept[key] = PendingEvent(event, lacks)
-    if kept is None:
+                pending_events[key] = PendingEvent(event, missing_field)
+    if pending_events is None:
         return state
-    size = sum(event_bytes(pending.event) for pending in kept.values())
-    while len(kept) > MAX_PENDING or size > _MAX_PENDING_BYTES:
-        size -= event_bytes(kept.pop(next(iter(kept))).event)
-    return replace(state, pending_events=kept)
+
+    size = sum(event_bytes(pending.event) for pending in pending_events.values())
+    while len(pending_events) > MAX_PENDING or size > _MAX_PENDING_BYTES:
+        oldest_key = next(iter(pending_events))
+        size -= event_bytes(pending_events.pop(oldest_key).event)
+    return replace(state, pending_events=pending_events)
 
 
 def _key(event: Event) -> PendingKey | None:

@@ -31,12 +31,24 @@ def inferred(event_type: str, node: str, body: Fact, observation: Observation, b
         observation: Shows the new state, and gives the event its time and its observer.
         before: The last observation that showed the old state; None leaves `Event.after_ns` unknown.
     """
-    evidence = [observation] if before is None or before is observation else [before, observation]
-    evidence.sort(key=_received_ns)
-    after_ns = evidence[0].received_ns if len(evidence) > 1 else None
-    at_ns = observation.received_ns
-    observer = observation.observer
-    return Event(event_type, at_ns, "", observer, node, body, observation, tuple(evidence), after_ns)
+    if before is None or before is observation:
+        evidence = [observation]
+        after_ns = None
+    else:
+        evidence = sorted([before, observation], key=_received_ns)
+        after_ns = evidence[0].received_ns
+
+    return Event(
+        type=event_type,
+        at_ns=observation.received_ns,
+        timestamp="",
+        observer=observation.observer,
+        node=node,
+        body=body,
+        observation=observation,
+        evidence=tuple(evidence),
+        after_ns=after_ns,
+    )
 
 
 def _received_ns(observation: Observation) -> int:
@@ -53,11 +65,11 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
         state: The state whose `last_tick` is still the previous tick.
         observation: The new tick. It counts if it is at least `SUSPENDED_AFTER_NS` after the previous tick.
     """
-    last = state.last_tick
-    if last is None or observation.received_ns - last.received_ns < SUSPENDED_AFTER_NS:
+    last_tick = state.last_tick
+    if last_tick is None or observation.received_ns - last_tick.received_ns < SUSPENDED_AFTER_NS:
         return None
-    body = MonitorSuspended(last.received_ns, observation.received_ns)
-    return inferred(event_type="monitor_suspended", node="", body=body, observation=observation, before=last)
+    body = MonitorSuspended(last_tick.received_ns, observation.received_ns)
+    return inferred("monitor_suspended", "", body, observation, before=last_tick)
 
 
 def clock_changed(observation: Observation) -> Event | None:
@@ -66,11 +78,9 @@ def clock_changed(observation: Observation) -> Event | None:
         change = clock_change(observation)
     except MsgspecError:
         return None
-    return (
-        None
-        if change is None
-        else inferred(event_type="clock_changed", node="", body=change, observation=observation, before=None)
-    )
+    if change is None:
+        return None
+    return inferred("clock_changed", "", change, observation, before=None)
 
 
 def status_timeout(observer: ObserverState, observation: Observation) -> Event | None:
@@ -82,14 +92,16 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
         The event; None if the observer is not stale, its node is unknown or reported as stopped, or the Status topic
         is turned off or was only just turned on.
     """
-    if not observer.freshness.is_stale or observer.node is None or not observer.traffic.topics[Topic.STATUS].requested:
+    now_ns = observation.received_ns
+    subscription = observer.traffic.topics[Topic.STATUS]
+    if not observer.freshness.is_stale or observer.node is None or observer.report.stopped is not None:
         return None
-    if observer.report.stopped is not None:
+    if not subscription.requested or now_ns - subscription.resumed_ns <= observer.stale_after_ns:
         return None
-    if observation.received_ns - observer.traffic.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
-        return None
-    last_ns = observer.freshness.last_status_ns or observer.connection.opened_ns or observation.received_ns
-    body = NodeReach(observer.node, f"no status for {age_text(round(observation.received_ns - last_ns, -9))}", last_ns)
+
+    last_ns = observer.freshness.last_status_ns or observer.connection.opened_ns or now_ns
+    silence_ns = round(now_ns - last_ns, -9)  # whole seconds
+    body = NodeReach(observer.node, f"no status for {age_text(silence_ns)}", last_ns)
     status = observer.report.status
     return inferred("status_timeout", observer.node, body, observation, None if status is None else status.observation)
 
@@ -117,6 +129,7 @@ def from_report(
     new = after.report
     if node is None:
         return []
+
     twins = [other for other in state.observers.values() if other.node == node and other.name != after.name]
     others = [twin.report for twin in twins]
     events: list[Event] = []
@@ -132,35 +145,42 @@ def from_report(
             events += _restart(node, old, new, others, observation)
         if old.uptime is not new.uptime:
             events += _crash(node, old, new, others, observation)
+
     if before.freshness.is_stale and not after.freshness.is_stale and all(twin.freshness.is_stale for twin in twins):
-        silent = next(
-            (observer for observer in (before, *twins) if observer.freshness.is_silent and observer.node == node), None
-        )
-        if silent is not None:
-            last = None if silent.report.status is None else silent.report.status.observation
-            body = NodeReach(node, "a status arrived", silent.freshness.last_status_ns)
-            events.append(inferred("status_resumed", node, body, observation, last))
+        events += _status_resumed(node, [before, *twins], observation)
     return events
+
+
+def _status_resumed(node: str, observers: Sequence[ObserverState], observation: Observation) -> Iterator[Event]:
+    """Yield one event if any of these observers had a `status_timeout` for the node."""
+    for observer in observers:
+        if observer.freshness.is_silent and observer.node == node:
+            last_status = None if observer.report.status is None else observer.report.status.observation
+            body = NodeReach(node, "a status arrived", observer.freshness.last_status_ns)
+            yield inferred("status_resumed", node, body, observation, last_status)
+            return
 
 
 def _state_change(
     node: str, old: MemberReport, after: ObserverState, others: Sequence[MemberReport], observation: Observation
 ) -> Iterator[Event]:
-    last = old.last_report
+    last_report = old.last_report
     new = after.report
-    text = after.capabilities.role_text
-    if old.role is None or new.role is None or last is None or old.stopped is not None:
+    role_text = after.capabilities.role_text
+    if old.role is None or new.role is None or last_report is None or old.stopped is not None:
         return
+
     old_role = old.role.value
     new_role = new.role.value
     if old_role is new_role or Role.UNKNOWN in {old_role, new_role}:
         return
-    roles = (report.role for report in others if report.role is not None)
-    if any(role.value is new_role and role.at_ns >= old.role.at_ns for role in roles):
+    other_roles = (report.role for report in others if report.role is not None)
+    if any(role.value is new_role and role.at_ns >= old.role.at_ns for role in other_roles):
         return
-    body = StateChange(text(old_role).capitalize(), text(new_role).capitalize(), new.present_term or 0)
-    event = inferred("state_change", node, body, observation, last)
-    if old.status is not None and old.status.observation == last:
+
+    body = StateChange(role_text(old_role).capitalize(), role_text(new_role).capitalize(), new.present_term or 0)
+    event = inferred("state_change", node, body, observation, last_report)
+    if old.status is not None and old.status.observation == last_report:
         # That status may have been old when it arrived.
         event = replace(event, after_ns=old.status.value.after_ns)
     yield event
@@ -172,11 +192,13 @@ def _new_snapshot(
     # The node may have taken the first snapshot that it reports long ago.
     if old.snapshot is None or new.snapshot is None or old.status is None:
         return
-    known = (report.snapshot.value.index or 0 for report in (old, *others) if report.snapshot is not None)
-    if (new.snapshot.value.index or 0) > max(0, *known):
+
+    snapshots = (report.snapshot.value for report in (old, *others) if report.snapshot is not None)
+    highest_index = max(snapshot.index or 0 for snapshot in snapshots)
+    if (new.snapshot.value.index or 0) > max(0, highest_index):
         # The Go gateway repeats the snapshot in every status, so the last status can be the newer evidence.
         last = max(old.snapshot.observation, old.status.observation, key=_received_ns)
-        yield inferred(event_type="snapshot", node=node, body=new.snapshot.value, observation=observation, before=last)
+        yield inferred("snapshot", node, new.snapshot.value, observation, before=last)
 
 
 def _changed_metrics(
@@ -184,23 +206,18 @@ def _changed_metrics(
 ) -> Iterator[Event]:
     if old.metrics is None or new.metrics is None or old.metrics.value == new.metrics.value:
         return
-    last = max(
-        (report.metrics for report in (old, *others) if report.metrics is not None), key=lambda known: known.at_ns
-    )
-    if not (last.value.is_complete and new.metrics.value.is_complete):
+    tables = (report.metrics for report in (old, *others) if report.metrics is not None)
+    last_table = max(tables, key=lambda table: table.at_ns)
+    if not (last_table.value.is_complete and new.metrics.value.is_complete):
         return
+
     metrics = new.metrics.value.metrics
-    known = {name: _content(metric) for name, metric in last.value.metrics.items()}
-    changed = {name: metric for name, metric in metrics.items() if known.get(name) != _content(metric)}
-    removed = tuple(sorted(known.keys() - metrics.keys()))
+    old_contents = {name: _content(metric) for name, metric in last_table.value.metrics.items()}
+    changed = {name: metric for name, metric in metrics.items() if old_contents.get(name) != _content(metric)}
+    removed = tuple(sorted(old_contents.keys() - metrics.keys()))
     if changed or removed:
-        yield inferred(
-            event_type="custom_metrics",
-            node=node,
-            body=CustomMetrics(changed, removed=removed),
-            observation=observation,
-            before=last.observation,
-        )
+        body = CustomMetrics(changed, removed=removed)
+        yield inferred("custom_metrics", node, body, observation, before=last_table.observation)
 
 
 def _content(metric: Metric) -> tuple[object, ...]:

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
-from helios_desktop.core.cluster.ingest.present_values import present_latency
+from helios_desktop.core.cluster.ingest.present_values import present_latency, stats_by_rpc
 from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
 from helios_desktop.core.model.observation import Observation
@@ -43,22 +43,28 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
     latency = observer.report.latency
     if latency is None or observer.connection.is_catching_up:
         return observer, []
-    if any(peer.aggregated and peer.last_contact_unix is not None for peer in (latency.value.peers or {}).values()):
+    peers = latency.value.peers or {}
+    if any(peer.aggregated and peer.last_contact_unix is not None for peer in peers.values()):
         return observer, []
+
     levels = dict(observer.latency_levels)
     events = []
     node = observer.node or observer.name
-    for rpc, stats in (latency.value.aggregated or {}).items():
+    for rpc, stats in stats_by_rpc(latency).items():
         level = levels.get(rpc, LatencyLevel())
         mean = observer.interval_means.get(rpc, IntervalMean())
         # An average since the start stays high long after a spike, so it cannot stand in for a missing mean.
         has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
         value_ms = mean.mean_ms if has_totals else stats.avg_value_ms
-        if stats.count and value_ms is not None and 0 <= value_ms < _MAX_MS and len({*levels, rpc}) <= _MAX_RPCS:
-            level, news = _next_level(level, value_ms, observation.received_ns, node, rpc)
-            levels[rpc] = replace(level, last_ns=observation.received_ns, has_totals=has_totals)
-            if news is not None:
-                events.append(_event(news, observer, observation))
+        if not stats.count or value_ms is None or not 0 <= value_ms < _MAX_MS:
+            continue
+        if len({*levels, rpc}) > _MAX_RPCS:
+            continue
+
+        level, news = _next_level(level, value_ms, observation.received_ns, node, rpc)
+        levels[rpc] = replace(level, last_ns=observation.received_ns, has_totals=has_totals)
+        if news is not None:
+            events.append(_event(news, observer, observation))
     return replace(observer, latency_levels=levels), events
 
 
@@ -73,26 +79,33 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
     for rpc, level in observer.latency_levels.items():
         if level.rise is None:
             continue
-        latency = observer.traffic.topics[Topic.LATENCY].requested and present_latency(observer, tick.received_ns)
-        if not latency or latency.at_ns - level.last_ns > _ABSENT_NS:
+        is_subscribed = observer.traffic.topics[Topic.LATENCY].requested
+        latency = present_latency(observer, tick.received_ns) if is_subscribed else None
+        if latency is None or latency.at_ns - level.last_ns > _ABSENT_NS:
             levels[rpc] = replace(level, rise=None)
             events.append(_event(replace(level.rise, until_ns=level.last_ns), observer, tick))
-    return (replace(observer, latency_levels=levels) if events else observer), events
+
+    if events:
+        observer = replace(observer, latency_levels=levels)
+    return observer, events
 
 
 def _next_level(
     level: LatencyLevel, value_ms: float, now_ns: int, node: str, rpc: str
 ) -> tuple[LatencyLevel, LatencyRise | None]:
     """Return the level after a value, and its rise if there is news about that."""
-    if (rise := level.rise) is None:
-        is_known = len(level.usual_ms) >= (1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES)
-        if not is_known or value_ms < _threshold_ms(usual_ms := median(level.usual_ms)):
-            return replace(level, usual_ms=(*level.usual_ms[1 - _KEPT_VALUES :], value_ms)), None
+    rise = level.rise
+    if rise is None:
+        min_values = 1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES
+        usual_ms = median(level.usual_ms) if len(level.usual_ms) >= min_values else None
+        if usual_ms is None or value_ms < _threshold_ms(usual_ms):
+            return replace(level, usual_ms=(*level.usual_ms, value_ms)[-_KEPT_VALUES:]), None
         rise = LatencyRise(node_id=node, rpc=rpc, peak_ms=value_ms, usual_ms=usual_ms, since_ns=now_ns)
     elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # so that values near the threshold are one rise
         return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
     elif value_ms <= rise.peak_ms:
         return level, None
+
     rise = replace(rise, peak_ms=value_ms)
     return replace(level, rise=rise), rise
 
@@ -103,7 +116,5 @@ def _threshold_ms(usual_ms: float) -> float:
 
 def _event(rise: LatencyRise, observer: ObserverState, observation: Observation) -> Event:
     event_type = "latency_rise" if rise.until_ns is None else "latency_rise_ended"
-    return replace(
-        inferred(event_type=event_type, node=observer.node or "", body=rise, observation=observation, before=None),
-        observer=observer.name,
-    )
+    event = inferred(event_type, observer.node or "", rise, observation, before=None)
+    return replace(event, observer=observer.name)

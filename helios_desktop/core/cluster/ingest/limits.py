@@ -15,9 +15,9 @@ from helios_desktop.core.sources.reader import Reading
 from helios_protocol.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 
 MAX_ALARMS: Final = 2 * MAX_MEMBERS
-"""Each member can raise both kinds."""
+"""Each member can raise both kinds of alarm."""
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
-"""For the custom metrics of one server, which add up over its messages."""
+"""The limit for the custom metrics of one server, which add up over its messages."""
 
 T = TypeVar("T")
 
@@ -34,18 +34,22 @@ def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
             report.
     """
     frame = reading.frame
+    if frame is not None and type(frame.body) is PeerChange:
+        change = frame.body
+        if not _are_safe([change.peer_id, change.peer_address or ""]):
+            reading = replace(reading, frame=replace(frame, body=_safe_change(change)))
+
     report = reading.report
-    change = frame.body if frame is not None and type(frame.body) is PeerChange else None
-    if frame is not None and change is not None and not _are_safe([change.peer_id, change.peer_address or ""]):
-        reading = replace(reading, frame=replace(frame, body=_safe_change(change)))
     if report is before:
         return reading
     if _has_too_many(report):
         return replace(reading, report=before, is_malformed=True)
+
     metrics = report.metrics
     if metrics is not None and metrics is not before.metrics and metrics_bytes(metrics.value) > MAX_METRICS_BYTES:
         report = replace(report, metrics=replace(metrics, value=_fitting(metrics.value)))
         reading = replace(reading, report=report, is_partly_parsed=True)
+
     if _are_safe(_new_names(before, report)):
         return reading
     return replace(reading, report=_with_safe_names(before, report))
@@ -54,13 +58,13 @@ def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
 def _fitting(table: CustomMetrics) -> CustomMetrics:
     """Return the table without its largest metrics."""
     sizes = {name: metric_bytes(name, metric) for name, metric in table.metrics.items()}
-    kept = dict(table.metrics)
+    metrics = dict(table.metrics)
     size = sum(sizes.values())
-    for name in sorted(sizes, key=sizes.__getitem__, reverse=True):
+    for name in sorted(sizes, key=lambda name: sizes[name], reverse=True):
         if size > MAX_METRICS_BYTES:
             size -= sizes[name]
-            del kept[name]
-    return replace(table, metrics=kept, is_complete=False)
+            del metrics[name]
+    return replace(table, metrics=metrics, is_complete=False)
 
 
 def _are_safe(names: list[str]) -> bool:
@@ -91,42 +95,48 @@ def _new_names(before: MemberReport, report: MemberReport) -> list[str]:
     if report.contacts is not None and report.contacts is not before.contacts:
         names += report.contacts.value
     if report.latency is not None and report.latency is not before.latency:
-        names += (*(report.latency.value.peers or ()), *(report.latency.value.aggregated or ()))
+        names += report.latency.value.peers or ()
+        names += report.latency.value.aggregated or ()
     return names
 
 
 def _with_safe_names(before: MemberReport, report: MemberReport) -> MemberReport:
-    report = replace(report, node=report.node and safe_name(report.node), cluster_id=safe_name(report.cluster_id))
+    node = None if report.node is None else safe_name(report.node)
+    report = replace(report, node=node, cluster_id=safe_name(report.cluster_id))
+
     if report.status is not None and report.status is not before.status:
         status = _safe_status(report.status.value)
         report = replace(report, status=replace(report.status, value=status), statuses=(*report.statuses[:-1], status))
+
     if report.members is not None and report.members is not before.members:
         members = tuple(sorted(map(_safe_member, report.members.value), key=lambda member: member.id))
-        known = before.members
+        old = before.members
         observation = report.members.observation
-        is_known = known is not None and (known.value, known.observation.epoch) == (members, observation.epoch)
-        report = replace(report, members=known if is_known else Sourced(members, observation))
+        is_unchanged = old is not None and (old.value, old.observation.epoch) == (members, observation.epoch)
+        report = replace(report, members=old if is_unchanged else Sourced(members, observation))
+
     if report.contacts is not None and report.contacts is not before.contacts:
         report = replace(report, contacts=replace(report.contacts, value=_safe_keys(report.contacts.value)))
+
     if report.latency is not None and report.latency is not before.latency:
-        peers = report.latency.value.peers
-        by_rpc = report.latency.value.aggregated
-        latency = replace(
-            report.latency.value, peers=peers and _safe_keys(peers), aggregated=by_rpc and _safe_keys(by_rpc)
-        )
+        latency = report.latency.value
+        if latency.peers:
+            latency = replace(latency, peers=_safe_keys(latency.peers))
+        if latency.aggregated:
+            latency = replace(latency, aggregated=_safe_keys(latency.aggregated))
         report = replace(report, latency=replace(report.latency, value=latency))
     return report
 
 
 def _safe_change(change: PeerChange) -> PeerChange:
-    address = change.peer_address and safe_name(change.peer_address)
+    address = None if change.peer_address is None else safe_name(change.peer_address)
     return replace(change, peer_id=safe_name(change.peer_id), peer_address=address)
 
 
 def _safe_status(status: MemberStatus) -> MemberStatus:
     return replace(
         status,
-        leader=status.leader and safe_name(status.leader),
+        leader=None if status.leader is None else safe_name(status.leader),
         version=safe_name(status.version),
         match_indices=_safe_keys(status.match_indices),
         alarms=tuple(Alarm(safe_name(alarm.kind), safe_name(alarm.node)) for alarm in status.alarms),

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS
 from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Role, Sourced
-from helios_protocol.messages import Latency, Metric
+from helios_protocol.messages import Latency, Metric, Stats
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
@@ -29,8 +29,12 @@ class SentMetric(NamedTuple):
 
 def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
     """Return until when a topic was last turned off: infinity while it is, minus infinity if it never was."""
-    spans = off_spans(state, topic) if topic is not None and state.off_spans else None
-    return (spans[-1].until_ns or math.inf) if spans else -math.inf
+    if topic is None or not state.off_spans:
+        return -math.inf
+    spans = off_spans(state, topic)
+    if not spans:
+        return -math.inf
+    return spans[-1].until_ns or math.inf
 
 
 def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency] | None:
@@ -43,6 +47,13 @@ def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency
     if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
         return None
     return latency if latency.at_ns >= _unbroken_since_ns(observer, latency, now_ns) else None
+
+
+def stats_by_rpc(latency: Sourced[Latency] | None) -> Mapping[str, Stats]:
+    """Return the statistics of a latency message per kind of RPC; empty if there is no message, or it has none."""
+    if latency is None:
+        return {}
+    return latency.value.aggregated or {}
 
 
 def metrics_valid_since_ns(state: ClusterState, observer: ObserverState) -> float:
@@ -68,9 +79,12 @@ def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str
     since_ns = metrics_valid_since_ns(state, observer)
     if table is None or table.at_ns < since_ns:
         return {}
-    ended = {name for name, at_ns in observer.report.lacking_metrics_ns.items() if at_ns < since_ns}
+
+    ended_names = {name for name, at_ns in observer.report.lacking_metrics_ns.items() if at_ns < since_ns}
     metrics = table.value.metrics
-    return {name: metric for name, metric in metrics.items() if name not in ended} if ended else metrics
+    if not ended_names:
+        return metrics
+    return {name: metric for name, metric in metrics.items() if name not in ended_names}
 
 
 def _unbroken_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
@@ -79,9 +93,11 @@ def _unbroken_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int)
     report = observer.report
     if connection.phase not in CONNECTED or report.stopped is not None:
         return math.inf
+
     # A gateway can outlive its node. Only the missing statuses show that.
     lacks_status = observer.freshness.is_stale and observer.traffic.topics[Topic.STATUS].requested
     if lacks_status and now_ns - last.at_ns > observer.stale_after_ns:
         return math.inf
+
     started_ns = report.started_ns.value - RESTART_TOLERANCE_NS if report.restart and report.started_ns else 0
     return max(connection.connected_ns, started_ns)

@@ -35,8 +35,8 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
     """
     if not state.off_spans:
         return None
+
     since_ns = off_since_ns(state, Topic.STATUS)
-    resumed_ns = status_resumed_ns(state)
     observers = observers_by_node(state.observers.values())
     members = {node: MemberHealth(node, role=_pushed_role(observers.get(node))) for node in state.members}
     if since_ns is not None:
@@ -45,13 +45,15 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
             detail="Until you turn it on, health is unknown, and an outage raises no alert.",
             members=members,
         )
-    is_waiting = state.now_ns - resumed_ns <= STALE_AFTER_NS and any(
-        observer.connection.phase in RECEIVING
-        and observer.report.stopped is None
-        and (observer.freshness.last_status_ns or 0) < resumed_ns
-        for observer in state.observers.values()
-    )
-    return ClusterHealth(members=members) if is_waiting else None
+
+    resumed_ns = status_resumed_ns(state)
+    if state.now_ns - resumed_ns > STALE_AFTER_NS:
+        return None
+    for observer in state.observers.values():
+        expects_status = observer.connection.phase in RECEIVING and observer.report.stopped is None
+        if expects_status and (observer.freshness.last_status_ns or 0) < resumed_ns:
+            return ClusterHealth(members=members)
+    return None
 
 
 def _pushed_role(observer: ObserverState | None) -> Role:
@@ -83,14 +85,17 @@ def after_subscribe(
     """
     spans = state.off_spans
     now_ns = observation.received_ns
-    changed: list[Gap] = []
+    changed_spans: list[Gap] = []
     for topic in Topic:
         if topic in topics:
-            spans, ended = end_gap(gaps=spans, now_ns=now_ns, observer="", cause="topic_off", topic=topic)
-            changed += [] if ended is None else [ended]
+            spans, ended_span = end_gap(spans, now_ns, observer="", cause="topic_off", topic=topic)
+            if ended_span is not None:
+                changed_spans.append(ended_span)
         elif off_since_ns(state, topic) is None:
-            changed.append(Gap("", "topic_off", now_ns, topic=topic))
-            spans = add_gap(spans, changed[-1])
+            new_span = Gap("", "topic_off", now_ns, topic=topic)
+            spans = add_gap(spans, new_span)
+            changed_spans.append(new_span)
+
     events = [
         Event(
             type="subscription",
@@ -101,6 +106,6 @@ def after_subscribe(
             body=span,
             observation=observation,
         )
-        for span in changed
+        for span in changed_spans
     ]
     return replace(state, off_spans=spans), events
