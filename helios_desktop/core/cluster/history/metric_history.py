@@ -42,72 +42,78 @@ def choose_metrics(store: SeriesStore, state: ClusterState, names: Collection[st
 
 def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState, observer: ObserverState) -> None:
     """Add the samples that a server has sent between two states, and end its values that no longer hold."""
-    known = before.observers.get(observer.name) or ObserverState(observer.name)
-    is_sent = observer.report.metrics is not known.report.metrics
-    if is_sent or metrics_valid_since_ns(before, known) != metrics_valid_since_ns(after, observer):
+    old_observer = before.observers.get(observer.name) or ObserverState(observer.name)
+    is_sent = observer.report.metrics is not old_observer.report.metrics
+    if is_sent or metrics_valid_since_ns(before, old_observer) != metrics_valid_since_ns(after, observer):
         _sample(store, after, (observer,))
-    if observer.report.means is known.report.means or observer.connection.is_catching_up:
+
+    if observer.report.means is old_observer.report.means or observer.connection.is_catching_up:
         return
     names = names_with_history(store)
     for name, mean in (observer.report.means or {}).items():
         if name not in names:
             continue
-        earlier = present_metric(before, known, name)
-        sent = present_metric(after, observer, name)
+        earlier = present_metric(before, old_observer, name)
+        latest = present_metric(after, observer, name)
         if earlier is not None and is_sent:
             valid_s = valid_for_s(after.now_ns - earlier.at_ns)
-        elif is_sent and sent is not None and not sent.metric.observations:
+        elif is_sent and latest is not None and not latest.metric.observations:
             continue  # its sum was compared with that of another connection or process
         else:
             valid_s = MEAN_VALID_S
-        store.append(
-            SeriesKey("mean", name, "value", observer.name), mean, after, observer, after.now_ns, valid_s=valid_s
-        )
+        key = SeriesKey("mean", name, "value", observer.name)
+        store.append(key, mean, after, observer, after.now_ns, valid_s=valid_s)
 
 
-def _sample(store: SeriesStore, state: ClusterState, changed: Collection[ObserverState]) -> None:
-    sampled = names_with_history(store)
-    names = _wanted_names(state, store.chosen_metrics, sampled)
-    for observer in changed if names == sampled else state.observers.values():
+def _sample(store: SeriesStore, state: ClusterState, changed_observers: Collection[ObserverState]) -> None:
+    old_names = names_with_history(store)
+    names = _wanted_names(state, store.chosen_metrics, old_names)
+    observers = changed_observers if names == old_names else state.observers.values()
+    for observer in observers:
         _sample_server(store, state, observer, names)
-    if names != sampled:
+    if names != old_names:
         _drop_oldest(store, names, history_limit(state))
 
 
-def _wanted_names(state: ClusterState, chosen: Collection[str], sampled: Collection[str]) -> set[str]:
+def _wanted_names(state: ClusterState, chosen_names: Collection[str], old_names: Collection[str]) -> set[str]:
     """Return the chosen metrics, those with a history already, and then others as they were sent, up to the limit."""
     present: dict[str, object] = {}
     for observer in state.observers.values():
         present |= present_metrics(state, observer)
+
     limit = history_limit(state)
-    ranked = dict.fromkeys(name for name in (*chosen, *sorted(sampled), *islice(present, limit)) if name in present)
-    return set(islice(ranked, limit))
+    candidates = (*chosen_names, *sorted(old_names), *islice(present, limit))
+    ranking = dict.fromkeys(name for name in candidates if name in present)
+    return set(islice(ranking, limit))
 
 
 def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverState, names: set[str]) -> None:
-    present = present_metrics(state, observer)
-    table = observer.report.metrics
-    kinds = {name: metric_kind(present[name]) for name in sorted(names) if name in present}
+    metrics = present_metrics(state, observer)
+    kinds = {name: metric_kind(metrics[name]) for name in sorted(names) if name in metrics}
     for key, series in store.of_kinds(*METRIC_KINDS):
-        if key.observer == observer.name and kinds.get(key.name) != ("counter" if key.kind == "mean" else key.kind):
+        required_kind = "counter" if key.kind == "mean" else key.kind  # a histogram counts as a counter
+        if key.observer == observer.name and kinds.get(key.name) != required_kind:
             series.end(state.now_ns / NS)
+
+    table = observer.report.metrics
     if table is None:
         return
     for name, kind in kinds.items():
         key = SeriesKey(kind, name, "value", observer.name)
-        value = present[name].value
+        value = metrics[name].value
         at_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
-        known = store.get(key)
-        if known is not None and known.last_s == at_ns / NS and known.values[-1] == value:
-            known.resume()
+        history = store.get(key)
+        if history is not None and history.last_s == at_ns / NS and history.values[-1] == value:
+            history.resume()
         elif not observer.connection.is_catching_up:  # the gateway repeats old values after a reconnect
             store.append(key, value, state, observer, at_ns, valid_s=math.inf)
 
 
-def _drop_oldest(store: SeriesStore, sampled: set[str], kept: int) -> None:
-    """Keep the history of only `kept` metrics that have ended, because a server can invent names without end."""
-    ended = sorted((series.last_s, key) for key, series in store.of_kinds(*METRIC_KINDS) if key.name not in sampled)
-    recent = set(islice(dict.fromkeys(key.name for _last_s, key in reversed(ended)), kept))
+def _drop_oldest(store: SeriesStore, names: set[str], limit: int) -> None:
+    """Keep the history of only `limit` metrics that have ended, because a server can invent names without end."""
+    ended = sorted((series.last_s, key) for key, series in store.of_kinds(*METRIC_KINDS) if key.name not in names)
+    newest_first = dict.fromkeys(key.name for _last_s, key in reversed(ended))
+    recent_names = set(islice(newest_first, limit))
     for _last_s, key in ended:
-        if key.name not in recent:
+        if key.name not in recent_names:
             store.remove(key)

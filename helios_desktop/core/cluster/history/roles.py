@@ -6,7 +6,7 @@ period counts as time with a leader, or without one, only if that is proved. The
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from itertools import pairwise
+from itertools import chain, pairwise
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -91,43 +91,58 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         for outage in state.outages
         if outage.is_leaderless and outage.is_proved
     ]
-    led = [
+    with_leader = [
         LeadershipInterval(leadership.leader, leadership.term, leadership.since_ns, end_ns(leadership.until_ns))
         for leadership in state.leaderships
     ]
+
     # A leader's span ends when the monitor notices it, which can be after the outage began.
     # But a leader that committed nothing for seconds was still the leader.
-    throughout = [interval for interval in leaderless if interval.outage is not None and not interval.outage.had_leader]
-    layers = (blind, throughout, list(_uncertain_ends(leaderless, led, state.now_ns)), led, leaderless)
-    edges_ns = {edge_ns for layer in layers for interval in layer for edge_ns in (interval.since_ns, interval.until_ns)}
+    fully_leaderless = [interval for interval in leaderless if interval.outage and not interval.outage.had_leader]
+    uncertain = list(_uncertain_ends(leaderless, with_leader, state.now_ns))
+    return _flatten([blind, fully_leaderless, uncertain, with_leader, leaderless], state)
+
+
+def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState) -> tuple[LeadershipInterval, ...]:
+    """Return consecutive intervals. At each time, the first layer with an interval wins; without any, it is unknown."""
+    edges_ns = {edge_ns for interval in chain(*layers) for edge_ns in (interval.since_ns, interval.until_ns)}
     first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
     unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
-    found: list[LeadershipInterval] = []
-    previous = None
+
+    intervals: list[LeadershipInterval] = []
+    previous_winner = None
     for since_ns, until_ns in pairwise(sorted({first_ns, state.now_ns, *edges_ns})):
         if since_ns < first_ns or until_ns > state.now_ns:
             continue
-        whole = next(filter(None, (_interval_at(layer, since_ns) for layer in layers)), unknown)
-        begin_ns = found.pop().since_ns if whole is previous else since_ns
-        found.append(replace(whole, since_ns=begin_ns, until_ns=until_ns))
-        previous = whole
-    return tuple(found)
+        candidates = (_interval_at(layer, since_ns) for layer in layers)
+        winner = next(filter(None, candidates), unknown)
+        if winner is previous_winner:
+            intervals[-1] = replace(intervals[-1], until_ns=until_ns)
+        else:
+            intervals.append(replace(winner, since_ns=since_ns, until_ns=until_ns))
+        previous_winner = winner
+    return tuple(intervals)
 
 
 def leadership_at(state: ClusterState, at_ns: int) -> LeadershipInterval | None:
-    """Return the one of the `leadership_intervals` that has a time; None if the state does not reach it."""
-    led = bisect_right(state.leaderships, at_ns, key=lambda span: span.since_ns)
-    stopped = bisect_right(state.outages, at_ns, key=lambda outage: outage.began_ns[0])
-    near = replace(state, leaderships=state.leaderships[:led][-2:], outages=state.outages[:stopped][-2:])
-    return _interval_at(leadership_intervals(near), at_ns) if led else None
+    """Return the entry of `leadership_intervals` that contains a time; None if the state does not reach that time."""
+    leadership_count = bisect_right(state.leaderships, at_ns, key=lambda span: span.since_ns)
+    outage_count = bisect_right(state.outages, at_ns, key=lambda outage: outage.began_ns[0])
+    if not leadership_count:
+        return None
+
+    last_leaderships = state.leaderships[:leadership_count][-2:]
+    last_outages = state.outages[:outage_count][-2:]
+    intervals = leadership_intervals(replace(state, leaderships=last_leaderships, outages=last_outages))
+    return _interval_at(intervals, at_ns)
 
 
 def _uncertain_ends(
-    leaderless: Sequence[LeadershipInterval], led: Sequence[LeadershipInterval], now_ns: int
+    leaderless: Sequence[LeadershipInterval], with_leader: Sequence[LeadershipInterval], now_ns: int
 ) -> Iterator[LeadershipInterval]:
     """Yield the times after the certain part of each outage in which the old leader was not yet seen to be gone."""
     for interval in leaderless:
-        old = _interval_at(led, interval.until_ns)
+        old = _interval_at(with_leader, interval.until_ns)
         if old is not None and old.since_ns < interval.since_ns and interval.outage is not None:
             until_ns = min(old.until_ns, interval.outage.ended_ns or now_ns)
             yield LeadershipInterval(None, None, interval.until_ns, until_ns, is_known=False)

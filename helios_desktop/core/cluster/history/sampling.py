@@ -16,10 +16,7 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore, origin_of
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
-from helios_desktop.core.cluster.ingest.present_values import (
-    last_off_ns,
-    present_latency,
-)
+from helios_desktop.core.cluster.ingest.present_values import last_off_ns, present_latency, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
@@ -43,23 +40,30 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
         after: The state afterwards.
         observation: The applied observation.
     """
-    known = before.observers.get(observation.observer)
+    old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
-    has_status = observer is not None and observer.report.status is not (known and known.report.status)
+    old_status = None if old_observer is None else old_observer.report.status
+    has_status = observer is not None and observer.report.status is not old_status
+
     if after.term != before.term or (has_status and observer is _find_stand_in(after)):
         _add_term(store, after, observation.received_ns)
     if after.nodes is not before.nodes:
         _add_lags(store, before, after)
-    for changed in after.observers.values() if observer is None or observation.kind is Kind.SENT else (observer,):
-        follow_metrics(store, before, after, changed)
+
+    if observer is None or observation.kind is Kind.SENT:
+        for other in after.observers.values():
+            follow_metrics(store, before, after, other)
+    else:
+        follow_metrics(store, before, after, observer)
     _follow_ranges(store, before, after, observation)
+
     if observer is None or observer.connection.is_catching_up:
         return  # the gateway repeats old values after a reconnect
-    if known is not None and _is_reporting(known) and not _is_reporting(observer):
+    if old_observer is not None and _is_reporting(old_observer) and not _is_reporting(observer):
         for _key, series in store.of_kinds(*_REGULAR):
-            if series.origin == origin_of(known):
+            if series.origin == origin_of(old_observer):
                 series.end(after.now_ns / NS)
-    _add_reported(store, after, known, observer, observation)
+    _add_reported(store, after, old_observer, observer, observation)
 
 
 def _is_reporting(observer: ObserverState) -> bool:
@@ -68,37 +72,42 @@ def _is_reporting(observer: ObserverState) -> bool:
 
 def _add_reported(
     store: SeriesStore,
-    after: ClusterState,
-    known: ObserverState | None,
+    state: ClusterState,
+    old_observer: ObserverState | None,
     observer: ObserverState,
     observation: Observation,
 ) -> None:
-    """Add the samples of what is new in an observer's report. `known` is the observer before."""
-    last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
+    """Add the samples of what is new in an observer's report."""
+    last_latency = None if old_observer is None else old_observer.report.latency
+    last_status = None if old_observer is None else old_observer.report.status
     latency = observer.report.latency
     status = observer.report.status
     has_latency = latency is not None and latency is not last_latency
     has_status = status is not None and status is not last_status
-    if known is not None and observer.report.measurements is not known.report.measurements:
-        _add_measured(store, after, observer, observation.received_ns)
+
+    if old_observer is not None and observer.report.measurements is not old_observer.report.measurements:
+        _add_measured(store, state, observer, observation.received_ns)
     if not (has_latency or has_status):
         return
-    is_leader = observer.node is not None and observer.node == after.health.leader
-    if after.health.leader is None and health_without_status(after) is not None:
+
+    is_leader = observer.node is not None and observer.node == state.health.leader
+    if state.health.leader is None and health_without_status(state) is not None:
         is_leader = observer.report.has_role(Role.LEADER)  # the view names none without statuses
-    key_observer = "" if is_leader else _follower_key_observer(after, observer)
+    key_observer = "" if is_leader else _follower_key_observer(state, observer)
     if key_observer is None:
         return
+
     if latency is not None and has_latency:
-        previous = Latency() if last_latency is None else last_latency.value
-        valid_s = (
-            None
-            if last_latency is None
-            else _slow_valid_s(latency.at_ns - max(last_latency.at_ns, observer.connection.connected_ns))
-        )
-        _add_latency(store, after, observer, key_observer, (previous, latency.value), valid_s)
-    if has_status and known is not None and (is_leader or observer is _find_stand_in(after)):
-        _add_commit_rate(store, after, known, observer)
+        if last_latency is None:
+            previous = Latency()
+            valid_s = None
+        else:
+            previous = last_latency.value
+            since_ns = max(last_latency.at_ns, observer.connection.connected_ns)
+            valid_s = _slow_valid_s(latency.at_ns - since_ns)
+        _add_latency(store, state, observer, key_observer, (previous, latency.value), valid_s)
+    if has_status and old_observer is not None and (is_leader or observer is _find_stand_in(state)):
+        _add_commit_rate(store, state, old_observer, observer)
 
 
 def _add_latency(
@@ -106,43 +115,39 @@ def _add_latency(
     state: ClusterState,
     observer: ObserverState,
     key_observer: str,
-    last: tuple[Latency, Latency],
+    old_and_new: tuple[Latency, Latency],
     valid_s: float | None,
 ) -> None:
-    for kind, name, rpc, found in _new_statistics(*last):
-        if found is None or not found.count:
+    for kind, name, rpc, stats in _new_statistics(*old_and_new):
+        if stats is None or not stats.count:
             continue  # statistics of no RPC at all are not a measurement
-        percentiles: tuple[tuple[Stat, float | None], ...] = (
-            ("p50", found.p50_value_ms),
-            ("p90", found.p90_value_ms),
-            ("p99", found.p99_value_ms),
-            ("avg", found.avg_value_ms),
-            ("min", found.min_value_ms),
-            ("max", found.max_value_ms),
+        values: tuple[tuple[Stat, float | None], ...] = (
+            ("p50", stats.p50_value_ms),
+            ("p90", stats.p90_value_ms),
+            ("p99", stats.p99_value_ms),
+            ("avg", stats.avg_value_ms),
+            ("min", stats.min_value_ms),
+            ("max", stats.max_value_ms),
         )
-        for stat, value in percentiles:
+        for stat, value in values:
             if value is not None:
-                store.append(
-                    SeriesKey(kind, name, stat, key_observer, rpc),
-                    value,
-                    state,
-                    observer,
-                    state.now_ns,
-                    valid_s=valid_s,
-                )
+                key = SeriesKey(kind, name, stat, key_observer, rpc)
+                store.append(key, value, state, observer, state.now_ns, valid_s=valid_s)
 
 
 def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
     """Sample the latency without percentiles, which is that of one server at a time."""
-    known = before.observers.get(observation.observer)
+    old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
     latency = None if observer is None else observer.report.latency
-    is_new = latency is not None and (known is None or latency is not known.report.latency)
+    is_new = latency is not None and (old_observer is None or latency is not old_observer.report.latency)
     if observation.kind is Kind.FRAME and not is_new:
         return  # the next tick ends what this message has ended
+
     reporter = _find_range_reporter(after)
-    sent = None if reporter is None else reporter.report.latency
-    sent_s, by_rpc = (None, {}) if sent is None else (sent.at_ns / NS, sent.value.aggregated or {})
+    reported_latency = None if reporter is None else reporter.report.latency
+    sent_s = None if reported_latency is None else reported_latency.at_ns / NS
+    by_rpc = stats_by_rpc(reported_latency)
     origin = None if reporter is None else origin_of(reporter)
     for key, series in store.of_kinds("rpc_range", "sender"):
         is_reset = key.name in by_rpc and not by_rpc[key.name].count
@@ -150,53 +155,56 @@ def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState
             series.end(after.now_ns / NS)
         elif key.is_state and series.last_s == sent_s:
             series.resume()
+
     if is_new and reporter is not None and reporter is observer and not reporter.connection.is_catching_up:
-        _add_ranges(store, after, known or reporter, reporter)
+        _add_ranges(store, after, old_observer or reporter, reporter)
 
 
-def _add_ranges(store: SeriesStore, state: ClusterState, known: ObserverState, observer: ObserverState) -> None:
+def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverState, observer: ObserverState) -> None:
     def add(key: SeriesKey, value: float, valid_s: float = math.inf) -> None:
         store.append(key, value, state, observer, state.now_ns, valid_s=valid_s)
 
     sender = SeriesKey("sender", observer.node or observer.name, "value")
-    if (marks := store.get(sender)) is None or not marks.is_lasting:
+    marks = store.get(sender)
+    if marks is None or not marks.is_lasting:
         add(sender, 1)
+
     for rpc, stats in _ranges(observer).items():
         add(SeriesKey("rpc_range", rpc, "avg"), stats.avg_value_ms)
         add(SeriesKey("rpc_range", rpc, "min"), stats.min_value_ms)
         add(SeriesKey("rpc_range", rpc, "max"), stats.max_value_ms)
-        if (mean_ms := observer.interval_means.get(rpc, IntervalMean()).mean_ms) is not None:
-            # From call to call, so that the line is whole also if most messages have none.
-            called_ns = known.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
+        mean_ms = observer.interval_means.get(rpc, IntervalMean()).mean_ms
+        if mean_ms is not None:
+            # The interval runs from call to call, so that the line is unbroken even if most messages have no call.
+            called_ns = old_observer.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
             valid_s = valid_for_s(state.now_ns - called_ns)
             add(SeriesKey("rpc_range", rpc, "interval mean"), mean_ms, valid_s)
 
 
 def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> None:
     for node in after.nodes.values():
-        known = before.nodes.get(node.id)
-        if node.lag is not None and node.lag_ns is not None and (known is None or known.lag_ns != node.lag_ns):
+        old_node = before.nodes.get(node.id)
+        if node.lag is None or node.lag_ns is None:
+            continue
+        if old_node is None or old_node.lag_ns != node.lag_ns:
             # Each leader measures by its own log.
             key = SeriesKey("lag", node.id, "value")
-            store.append(key, node.lag, after, None, node.lag_ns, str(after.health.leader))
+            store.append(key, node.lag, after, observer=None, at_ns=node.lag_ns, source=str(after.health.leader))
 
 
 def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
     """Add a sample to the graphs of the rules. Followers have these series as well."""
-    if observer.report.measurements:
-        for graph in GRAPHS.values():
-            if (value := graph.value(observer.report)) is not None:
-                store.append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
-    if observer.report.measurements and observer.node == state.health.leader:
+    if not observer.report.measurements:
+        return
+
+    for graph in GRAPHS.values():
+        if (value := graph.value(observer.report)) is not None:
+            store.append(SeriesKey("measured", graph.key, "value", observer.name), value, state, observer, at_ns)
+
+    if observer.node == state.health.leader:
         for peer, round_trip_ms in observer.report.measurements[-1].round_trips_ms:
-            store.append(
-                SeriesKey("round_trip", peer, "value"),
-                round_trip_ms,
-                state,
-                observer,
-                at_ns,
-                valid_s=ROUND_TRIP_VALID_S,
-            )
+            key = SeriesKey("round_trip", peer, "value")
+            store.append(key, round_trip_ms, state, observer, at_ns, valid_s=ROUND_TRIP_VALID_S)
 
 
 def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverState, after: ObserverState) -> None:
@@ -205,18 +213,22 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     last = after.commit_sample
     if previous is None or previous.observation.epoch != after.connection.epoch or first is None or last is None:
         return
+
+    commits = last.value - first.value
     passed_ns = last.at_ns - first.at_ns
     longest_ns = 3 * max(STATUS_PERIOD_NS, after.capabilities.status_period_ns, _last_interval_ns(before))
     # The index falls if the node restarted.
-    if not is_rate_interval(after, passed_ns) or passed_ns > longest_ns or last.value < first.value:
+    if commits < 0 or not is_rate_interval(after, passed_ns) or passed_ns > longest_ns:
         return
+
     # A leader finds all that was committed in one step (Raft paper §8). Below that, it has begun a new log.
-    reached = last.value if after.report.has_role(Role.LEADER) else math.inf
-    is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached
-    if not is_behind and (last.value == first.value or not _has_rejoined(before, after)):
-        key = SeriesKey("commit_rate", "", "value")
-        valid_s = _slow_valid_s(passed_ns)
-        store.append(key, (last.value - first.value) * NS / passed_ns, state, after, last.at_ns, valid_s=valid_s)
+    reached_index = last.value if after.report.has_role(Role.LEADER) else math.inf
+    is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached_index
+    if is_behind or (commits > 0 and _has_rejoined(before, after)):
+        return
+
+    key = SeriesKey("commit_rate", "", "value")
+    store.append(key, commits * NS / passed_ns, state, after, last.at_ns, valid_s=_slow_valid_s(passed_ns))
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
@@ -233,7 +245,8 @@ def _last_interval_ns(observer: ObserverState) -> int:
 def _highest_commit_before(state: ClusterState, at_ns: int) -> int:
     """Return the highest commit index that was reported shortly before a time. Reaching it commits nothing new."""
     statuses = (status for observer in state.observers.values() for status in observer.report.statuses)
-    return max((status.commit_index or 0 for status in statuses if NS < at_ns - status.at_ns < _CATCH_UP_NS), default=0)
+    recent_statuses = (status for status in statuses if NS < at_ns - status.at_ns < _CATCH_UP_NS)
+    return max((status.commit_index or 0 for status in recent_statuses), default=0)
 
 
 def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
@@ -257,20 +270,25 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
     Percentiles are those of the last 100 RPCs, however old these are. So a gateway repeats them for as long as a peer
     does not respond, and those of votes until the next election.
     """
-    known = before.peers or {}
+    old_peers = before.peers or {}
     peers = after.peers or {}
-    responding = {name: peer for name, peer in peers.items() if _has_responded(known.get(name), peer)}
+    responding = {name: peer for name, peer in peers.items() if _has_responded(old_peers.get(name), peer)}
+
+    has_heartbeats = bool(responding) or not peers
+    old_stats = before.aggregated or {}
     for name, stats in (after.aggregated or {}).items():
-        is_new = stats != (before.aggregated or {}).get(name, stats)
-        if stats.p99_value_ms is not None and ((responding or not peers) if is_heartbeat(name) else is_new):
+        has_changed = name in old_stats and stats != old_stats[name]
+        is_new = has_heartbeats if is_heartbeat(name) else has_changed
+        if is_new and stats.p99_value_ms is not None:
             yield "rpc", name, "", stats
+
     for name, peer in responding.items():
         if peer.append_entries is not None and peer.append_entries.count:
             yield "peer", name, "", peer.append_entries
         else:
             # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
             yield "peer", name, ALL_RPCS, peer.aggregated
-        old = known.get(name, peer)
+        old = old_peers.get(name, peer)
         if old.request_vote not in (None, peer.request_vote):
             yield "peer", name, "request_vote", peer.request_vote
         if old.install_snapshot not in (None, peer.install_snapshot):
@@ -279,24 +297,22 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
 
 def _ranges(observer: ObserverState) -> dict[str, Stats]:
     """Return the last latency that a server has sent for each kind of RPC, if it has no percentiles."""
-    latency = observer.report.latency
-    by_rpc = {} if latency is None else latency.value.aggregated or {}
+    by_rpc = stats_by_rpc(observer.report.latency)
     return {name: stats for name, stats in by_rpc.items() if stats.count and stats.p99_value_ms is None}
 
 
 def _find_range_reporter(state: ClusterState) -> ObserverState | None:
     """Return the server whose latency ranges are drawn at present: the leader's, or else any that has some."""
     off_ns = last_off_ns(state, Topic.LATENCY)
-    reporters = (
-        observer
-        for observer in state.observers.values()
-        if (latency := present_latency(observer, state.now_ns)) and latency.at_ns >= off_ns and _ranges(observer)
-    )
+
+    def has_ranges(observer: ObserverState) -> bool:
+        latency = present_latency(observer, state.now_ns)
+        return latency is not None and latency.at_ns >= off_ns and bool(_ranges(observer))
 
     def rank(observer: ObserverState) -> tuple[bool, bool, str]:
         return observer.node != state.health.leader, not observer.report.has_role(Role.LEADER), observer.name
 
-    return min(reporters, key=rank, default=None)
+    return min(filter(has_ranges, state.observers.values()), key=rank, default=None)
 
 
 def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
@@ -307,12 +323,10 @@ def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
 
 def _find_stand_in(state: ClusterState) -> ObserverState | None:
     """Return the server whose commits are drawn while the leader reports none: the first one that is current."""
-    current = (
-        observer
-        for observer in state.observers.values()
-        if not observer.freshness.is_stale and not observer.report.stopped
-    )
-    return next(current, None)
+    for observer in state.observers.values():
+        if not observer.freshness.is_stale and not observer.report.stopped:
+            return observer
+    return None
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:

@@ -25,7 +25,7 @@ MEAN_VALID_S: Final = 45.0
 MIN_VALID_S: Final = 1.5 * STATUS_PERIOD_S
 """A mean or a rate is current for at least this long."""
 VALID_INTERVALS: Final = 1.5
-"""It is also current for this many times the interval that it covers. By then, the next one is overdue."""
+"""A mean or a rate is current for this many times the interval that it covers. By then, the next one is overdue."""
 MAX_VALID_S: Final = 90.0
 """A longer interval was a pause, and says nothing about when the next value is due."""
 _MISSED_PERIODS: Final = 3
@@ -34,7 +34,7 @@ _MAX_VALUE: Final = 1e200
 _STORED_DTYPE: Final = "<f8"
 _FLOAT_BYTES: Final = 8
 SAMPLE_BYTES: Final = 4 * _FLOAT_BYTES
-"""A time and a value, each twice."""
+"""A sample is a time and a value, and the ring buffer has two copies of each."""
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value", "interval mean"]
@@ -122,7 +122,7 @@ class Sampled(Protocol):
 
     @property
     def ends_s(self) -> Mapping[float, float]:
-        """Until when the last sample before a gap, or of all, holds, by its time. Infinity while it lasts.
+        """Maps the time of the last sample of a segment to the time until which it holds; infinity while it lasts.
 
         Values that are sent regularly have no entry, and hold until the next one is overdue.
         """
@@ -161,17 +161,22 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         """
         times = np.frombuffer(self.times, _STORED_DTYPE)
         values = np.frombuffer(self.values, _STORED_DTYPE)
-        count = 0 if known is None else int(np.count_nonzero(np.frombuffer(known.times, _STORED_DTYPE) == time_s))
-        begin = int(np.searchsorted(times, time_s, side="left"))
-        begin = min(begin + count, int(np.searchsorted(times, time_s, side="right")))
-        first_s = times[begin] if begin < len(times) else math.inf
-        earlier = [break_s for break_s in self.breaks_s if break_s < first_s]
-        later = self.breaks_s[len(earlier) :]
+        known_count = 0
+        if known is not None:
+            known_times = np.frombuffer(known.times, _STORED_DTYPE)
+            known_count = int(np.count_nonzero(known_times == time_s))
+        cut = int(np.searchsorted(times, time_s, side="left"))
+        cut = min(cut + known_count, int(np.searchsorted(times, time_s, side="right")))
+
+        first_s = times[cut] if cut < len(times) else math.inf
+        earlier_breaks_s = [break_s for break_s in self.breaks_s if break_s < first_s]
+        later_breaks_s = self.breaks_s[len(earlier_breaks_s) :]
+
         # The later part must know a value that holds into it.
-        carried = begin - 1 if self.ends_s and begin else begin
+        start = cut - 1 if self.ends_s and cut else cut
         return (
-            replace(self, times=times[:begin].tobytes(), values=values[:begin].tobytes(), breaks_s=earlier),
-            replace(self, times=times[carried:].tobytes(), values=values[carried:].tobytes(), breaks_s=later),
+            replace(self, times=times[:cut].tobytes(), values=values[:cut].tobytes(), breaks_s=earlier_breaks_s),
+            replace(self, times=times[start:].tobytes(), values=values[start:].tobytes(), breaks_s=later_breaks_s),
         )
 
     def with_leading_gap(self) -> "SeriesTail":
@@ -189,8 +194,9 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         """
         times = np.frombuffer(self.times, _STORED_DTYPE)
         values = np.frombuffer(self.values, _STORED_DTYPE)
-        kept = sorted({values.argmin(), values.argmax(), *np.flatnonzero(np.isin(times, list(self.ends_s)))})
-        return replace(self, times=times[kept].tobytes(), values=values[kept].tobytes())
+        end_indices = np.flatnonzero(np.isin(times, list(self.ends_s)))
+        indices = sorted({values.argmin(), values.argmax(), *end_indices})
+        return replace(self, times=times[indices].tobytes(), values=values[indices].tobytes())
 
 
 def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array, list[float], dict[float, float]]:
@@ -210,18 +216,26 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
     values = np.frombuffer(b"".join([tail.values for tail in tails]), _STORED_DTYPE)[-limit:]
     if not (0 < len(times) == len(values) and np.isfinite(times).all() and (np.abs(values) < _MAX_VALUE).all()):
         raise ValueError("samples are invalid")
+
     # The tail at a cut was folded without the samples before it, so it can have one that `append` would have ignored.
     in_order = times == np.maximum.accumulate(times)
     times = times[in_order]
     values = values[in_order]
-    breaks_s = sorted({break_s for tail in tails for break_s in tail.breaks_s if break_s >= times[0]})
+
+    all_breaks_s = {break_s for tail in tails for break_s in tail.breaks_s}
+    breaks_s = sorted(break_s for break_s in all_breaks_s if break_s >= times[0])
     ends_s = {at_s: end_s for tail in tails for at_s, end_s in tail.ends_s.items()}
     if not ends_s:
         return times, values, breaks_s, {}
+
+    # A later tail can begin with the same samples again.
     is_last_copy = np.diff(times, append=np.inf) > 0
     times = times[is_last_copy]
     values = values[is_last_copy]
-    lasts_s = times[np.searchsorted(times, [*breaks_s, np.inf]) - 1].tolist()
+
+    # Only the last sample of each segment keeps its end.
+    last_indices = np.searchsorted(times, [*breaks_s, np.inf]) - 1
+    lasts_s = times[last_indices].tolist()
     return times, values, breaks_s, {at_s: ends_s[at_s] for at_s in sorted(lasts_s) if at_s in ends_s}
 
 
@@ -253,6 +267,8 @@ class Series:
         """As in `Sampled`."""
         self.last_s = -math.inf
         """The time of the latest sample; minus infinity before the first."""
+        self.origin = ""
+
         self._capacity = _FIRST_CAPACITY
         self._limit = CAPACITY
         # A ring buffer with a second copy behind it, so that the latest samples are always one contiguous range.
@@ -261,9 +277,9 @@ class Series:
         self._values = _buffer(_FIRST_CAPACITY)
         self._start = 0
         self._count = 0
+
         self._breaks_s: list[float] = []
         self._period_s = STATUS_PERIOD_S
-        self.origin = ""
 
     def __len__(self) -> int:
         return self._count
@@ -300,12 +316,12 @@ class Series:
         """
         count = min(max(1, self.version - since_version), self._count)
         times = self.times_s[self._count - count :]
-        breaks = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
         values = self.values[self._count - count :]
+        breaks_s = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
         return SeriesTail(
             times=times.astype(_STORED_DTYPE).tobytes(),
             values=values.astype(_STORED_DTYPE).tobytes(),
-            breaks_s=breaks,
+            breaks_s=breaks_s,
             period_s=self._period_s,
             origin=self.origin,
             ends_s={at_s: end_s for at_s, end_s in self.ends_s.items() if at_s >= times[0]},
@@ -321,15 +337,20 @@ class Series:
         Raises:
             ValueError: A value or the order of the times is invalid.
         """
+        times, values, breaks_s, ends_s = arrays_of(tails, CAPACITY)
+
         series = cls()
-        times, values, breaks_s, series.ends_s = arrays_of(tails, CAPACITY)
-        series._breaks_s = [break_s for break_s in breaks_s if break_s > times[0]]
         while series._capacity < len(times):
             series._resize(2 * series._capacity)
         series._write(times, values)
-        series._count = series.version = len(times)
+        series._count = len(times)
+
+        series.version = len(times)
         series.last_s = float(times[-1])
-        series._period_s, series.origin = tails[-1].period_s, tails[-1].origin
+        series.ends_s = ends_s
+        series.origin = tails[-1].origin
+        series._breaks_s = [break_s for break_s in breaks_s if break_s > times[0]]
+        series._period_s = tails[-1].period_s
         return series
 
     def append(
@@ -353,9 +374,10 @@ class Series:
             if self.is_lasting:
                 self.end(time_s)
             return
+
         end_s = self.ends_s.get(self.last_s)
         if end_s is not None and not passed_s:
-            self._count -= 1  # one time has one value
+            self._count -= 1  # the new value replaces the last one, which has the same time
             del self.ends_s[time_s]
         elif self._count:
             has_ended = passed_s > _MISSED_PERIODS * self._period_s if end_s is None else time_s > end_s
@@ -367,26 +389,32 @@ class Series:
                 self.ends_s.pop(self.last_s, None)
                 # A moving average, so that one late sample does not hide the next gap.
                 self._period_s += (passed_s - self._period_s) / 8
+
         if valid_s is not None:
             self.ends_s[time_s] = time_s + valid_s
         self.last_s = time_s
         self.origin = origin
+
         if self._count == self._capacity:
             if self._capacity < self._limit:
                 self._resize(2 * self._capacity)
             else:
                 self._drop_oldest()
+
         # Inlined for speed: this runs for every sample.
         capacity = self._capacity
         slot = (self._start + self._count) % capacity
-        self._times[slot] = self._times[slot + capacity] = time_s
-        self._values[slot] = self._values[slot + capacity] = value
+        self._times[slot] = time_s
+        self._times[slot + capacity] = time_s
+        self._values[slot] = value
+        self._values[slot + capacity] = value
         self._count += 1
         self.version += 1
 
     def end(self, time_s: float) -> None:
         """Let the last value hold no longer than until `time_s`, in seconds since the Unix epoch."""
-        if time_s < self.ends_s.get(self.last_s, self.last_s + _MISSED_PERIODS * self._period_s):
+        overdue_s = self.last_s + _MISSED_PERIODS * self._period_s
+        if time_s < self.ends_s.get(self.last_s, overdue_s):
             self.ends_s[self.last_s] = time_s
             self.version += 1
 
@@ -427,13 +455,16 @@ class Series:
         times = self.times_s
         values = self.values
         self._capacity = min(capacity, self._limit)
-        self._times, self._values, self._start = _buffer(self._capacity), _buffer(self._capacity), 0
+        self._times = _buffer(self._capacity)
+        self._values = _buffer(self._capacity)
+        self._start = 0
         self._write(times, values)
 
     def _write(self, times: Array, values: Array) -> None:
         """Write samples to the beginning of the buffer, and to its copy."""
-        for written, buffer in ((times, np.frombuffer(self._times)), (values, np.frombuffer(self._values))):
-            buffer[: len(written)] = buffer[self._capacity : self._capacity + len(written)] = written
+        for start in (0, self._capacity):
+            np.frombuffer(self._times)[start : start + len(times)] = times
+            np.frombuffer(self._values)[start : start + len(values)] = values
 
 
 def _buffer(capacity: int) -> "array[float]":
@@ -442,7 +473,8 @@ def _buffer(capacity: int) -> "array[float]":
 
 def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:
     """Return the kinds of RPC that have "rpc_range" series, AppendEntries first."""
-    return sorted({key.name for key in keys if key.kind == "rpc_range"}, key=lambda rpc: (not is_heartbeat(rpc), rpc))
+    rpcs = {key.name for key in keys if key.kind == "rpc_range"}
+    return sorted(rpcs, key=lambda rpc: (not is_heartbeat(rpc), rpc))
 
 
 def is_heartbeat(rpc: str) -> bool:

@@ -18,9 +18,7 @@ from helios_desktop.core.cluster.history.series import (
     SeriesKind,
     SeriesTail,
 )
-from helios_desktop.core.cluster.ingest.present_values import (
-    last_off_ns,
-)
+from helios_desktop.core.cluster.ingest.present_values import last_off_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_protocol.messages import MAX_TEXT
 from helios_protocol.timestamps import NS, EpochNs
@@ -28,7 +26,7 @@ from helios_protocol.timestamps import NS, EpochNs
 MAX_SERIES: Final = 2_000
 """The maximum number of series per cluster, because a server can invent a new peer with each message."""
 MAX_BYTES: Final = 64 * 1024 * 1024
-"""For the samples of a cluster. If there are many series, each keeps fewer, but all since the last checkpoint."""
+"""The limit for a cluster's samples. With many series, each keeps fewer, but all since the last checkpoint."""
 _MAX_CHECKED_GAPS: Final = 64
 _FROM_THE_LEADER: Final = ("rpc", "peer")
 
@@ -65,7 +63,8 @@ class SeriesStore:
 
     def put(self, key: SeriesKey, series: Series) -> None:
         """Set or replace a series."""
-        self._series[key] = self._by_kind[key.kind][key] = series
+        self._series[key] = series
+        self._by_kind[key.kind][key] = series
 
     def of_kinds(self, *kinds: SeriesKind) -> list[tuple[SeriesKey, Series]]:
         """Return the series of these kinds with their keys, in no particular order."""
@@ -73,7 +72,8 @@ class SeriesStore:
 
     def remove(self, key: SeriesKey) -> None:
         """Drop a series from memory. The checkpoints keep what they have of it."""
-        if len(series := self._series.pop(key)):
+        series = self._series.pop(key)
+        if len(series):
             self.removed.append((key, series.tail(series.version)))
         # If the key returns, `new_samples` must find a higher version than it has stored.
         self._first_version = max(self._first_version, series.version)
@@ -114,31 +114,46 @@ class SeriesStore:
         off_ns = last_off_ns(state, TOPICS.get(key.kind))
         if off_ns == math.inf:
             return
+
         series = self._series.get(key)
         if series is None:
             if len(self._series) >= MAX_SERIES or len(key.name) > MAX_TEXT:
                 return
-            self.put(key, series := Series())
+            series = Series()
+            self.put(key, series)
             series.version = self._first_version
             series.limit(self._limit)
+
         while len(self._series) * self._limit * SAMPLE_BYTES > MAX_BYTES:
             self._limit //= 2
             for other in self._series.values():
                 other.limit(self._limit)
-        if observer is None:
-            # Only a time without any status is a gap in the merged view.
-            blind = state.blind_spans[-1] if state.blind_spans else None
-            is_after_gap = blind is not None and (blind.until_ns is None or blind.until_ns > series.last_s * NS)
-        else:
-            source = origin_of(observer)
-            is_after_gap = bool(state.gaps and len(series)) and any(
-                gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
-                for gap in state.gaps[-_MAX_CHECKED_GAPS:]
-            )
-        # A follower's values only stand in while the leader has none.
-        led = self._series.get(replace(key, observer="")) if key.observer and key.kind in _FROM_THE_LEADER else None
-        is_after_gap = is_after_gap or max(off_ns, 0 if led is None else led.last_s * NS) > series.last_s * NS
-        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
+
+        interrupted_ns = max(off_ns, 0)
+        if key.observer and key.kind in _FROM_THE_LEADER:
+            # A follower's values only stand in while the leader has none.
+            leader_series = self._series.get(replace(key, observer=""))
+            if leader_series is not None:
+                interrupted_ns = max(off_ns, leader_series.last_s * NS)
+        is_after_gap = interrupted_ns > series.last_s * NS or _has_gap(state, observer, series)
+
+        origin = source if observer is None else origin_of(observer)
+        series.append(at_ns / NS, value, origin=origin, is_after_gap=is_after_gap, valid_s=valid_s)
+
+
+def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series) -> bool:
+    """Return whether data of the observer, or with None of the merged view, was missing since the last sample."""
+    if observer is None:
+        # Only a time without any status is a gap in the merged view.
+        if not state.blind_spans:
+            return False
+        until_ns = state.blind_spans[-1].until_ns
+        return until_ns is None or until_ns > series.last_s * NS
+
+    if not state.gaps or not len(series):
+        return False
+    gaps = (gap for gap in state.gaps[-_MAX_CHECKED_GAPS:] if gap.observer == observer.name)
+    return any(gap.until_ns is None or gap.until_ns >= int(series.last_s * NS) for gap in gaps)
 
 
 def origin_of(observer: ObserverState) -> str:
@@ -158,11 +173,13 @@ _DECODER: Final = msgspec.msgpack.Decoder(_Samples)
 
 def _decode(samples: bytes) -> _Samples:
     """Earlier versions stored the rate of messages, and the mix of all RPCs under the key of AppendEntries."""
-    return [
-        (replace(key, rpc=ALL_RPCS) if key.kind == "peer" and tail.origin.endswith(" mixture") else key, tail)
-        for key, tail in _DECODER.decode(samples)
-        if key.kind not in ("held", "messages")
-    ]
+    tails = []
+    for key, tail in _DECODER.decode(samples):
+        if key.kind == "peer" and tail.origin.endswith(" mixture"):
+            tails.append((replace(key, rpc=ALL_RPCS), tail))
+        elif key.kind not in ("held", "messages"):
+            tails.append((key, tail))
+    return tails
 
 
 class SamplesError(ValueError):
@@ -184,13 +201,13 @@ def new_samples(store: SeriesStore, since: Versions) -> bytes:
     Returns:
         MessagePack bytes for `restore_series` or `decode_samples`.
     """
-    wanted = (
-        (key, series)
-        for key, series in store.items()
-        if len(series) and (series.version > since.get(key, 0) or series.is_lasting)
-    )
-    ended = {key: tail for key, tail in store.removed if key in since and store.get(key) is None}
-    return _encode([*ended.items(), *((key, series.tail(since.get(key, 0))) for key, series in wanted)])
+    removed_tails = {key: tail for key, tail in store.removed if key in since and store.get(key) is None}
+    tails = list(removed_tails.items())
+    for key, series in store.items():
+        stored_version = since.get(key, 0)
+        if len(series) and (series.version > stored_version or series.is_lasting):
+            tails.append((key, series.tail(stored_version)))
+    return _encode(tails)
 
 
 def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[bytes, bytes]:
@@ -212,8 +229,10 @@ def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[b
         tails = [(key, *tail.split(at_ns / NS, known_tails.get(key))) for key, tail in _decode(samples)]
     except (msgspec.MsgspecError, ValueError) as error:
         raise SamplesError(str(error)) from None
-    before = [(key, tail) for key, tail, _later in tails if tail.times]
-    return _encode(before), _encode([(key, tail) for key, _earlier, tail in tails if tail.times])
+
+    earlier_tails = [(key, earlier) for key, earlier, _later in tails if earlier.times]
+    later_tails = [(key, later) for key, _earlier, later in tails if later.times]
+    return _encode(earlier_tails), _encode(later_tails)
 
 
 def longest_samples(samples: bytes, others: bytes) -> bytes:
@@ -226,7 +245,8 @@ def longest_samples(samples: bytes, others: bytes) -> bytes:
     """
     longest = dict(decode_samples(samples))
     for key, tail in decode_samples(others):
-        longest[key] = max(longest.get(key, tail), tail, key=lambda tail: len(tail.times))
+        if key not in longest or len(tail.times) > len(longest[key].times):
+            longest[key] = tail
     return _encode(sorted(longest.items(), key=lambda item: item[0]))
 
 

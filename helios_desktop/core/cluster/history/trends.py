@@ -11,7 +11,7 @@ TREND_S: Final = 30.0
 _MIN_TREND_SAMPLES: Final = 3
 _MIN_GAP_S: Final = 5.0
 _STEPS: Final = 10_000
-"""The latest steps that show how often samples come."""
+"""The usual interval between samples is the median of this many of the latest intervals."""
 
 
 def catch_up_s(lag: Sampled, at_s: float) -> float | None:
@@ -24,17 +24,21 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     Returns:
         The estimate; 0 without a lag; None if the lag does not shrink, or there are too few samples.
     """
-    times = lag.times_s
-    last = int(np.searchsorted(times, at_s, side="right"))
+    since_s = at_s - TREND_S
     breaks_s = lag.breaks_s[lag.breaks_s <= at_s]
-    since_s = max(at_s - TREND_S, float(breaks_s[-1]) if len(breaks_s) else at_s - TREND_S)
+    if len(breaks_s):
+        since_s = max(since_s, float(breaks_s[-1]))
+
+    times = lag.times_s
     first = int(np.searchsorted(times, since_s, side="left"))
+    last = int(np.searchsorted(times, at_s, side="right"))
     if last - first < _MIN_TREND_SAMPLES:
         return None
     passed_s = times[first:last] - times[first]
     values = lag.values[first:last]
     if values[-1] == 0:
         return 0.0
+
     # The slope of the line that fits the samples best (least squares).
     spread_s = passed_s - passed_s.mean()
     square = float(spread_s @ spread_s)
@@ -60,5 +64,10 @@ def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
     steps_s = steps_s[steps_s > 0]  # a downsampled series has its minimum and maximum at the same time
     if not len(steps_s):
         return 0.0
-    within_s = np.minimum(np.append(times_s[1:], until_s), until_s) - np.maximum(times_s, since_s)
-    return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s[-_STEPS:])))].max(initial=0.0))
+    usual_step_s = float(np.median(steps_s[-_STEPS:]))
+
+    # The pause after each sample counts only as far as it is within the period.
+    next_times_s = np.append(times_s[1:], until_s)
+    pauses_s = np.minimum(next_times_s, until_s) - np.maximum(times_s, since_s)
+    gaps_s = pauses_s[pauses_s > max(_MIN_GAP_S, 3 * usual_step_s)]
+    return float(gaps_s.max(initial=0.0))
