@@ -40,12 +40,21 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     """
     faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
     by_cause: dict[str, list[Step]] = {}
-    for fault in (fault for fault in faults if fault.cause not in by_cause):
-        dated = replace(fault, until_ns=fault.until_ns or over_ns)
-        nodes = sorted(nodes_of(incident.alike(fault)), key=fault.node.__ne__)  # the times are those of the first
-        by_cause[fault.cause] = _fault_steps(dated, nodes, incident.clues, state, time_text)
-    main, *others = by_cause.values()
-    return [*main, *(step for own in others for step in own[:1])]
+    for fault in faults:
+        if fault.cause in by_cause:
+            continue
+        dated_fault = replace(fault, until_ns=fault.until_ns or over_ns)
+        nodes = _affected_nodes(incident, fault)
+        by_cause[fault.cause] = _fault_steps(dated_fault, nodes, incident.clues, state, time_text)
+
+    main_steps, *others = by_cause.values()
+    first_steps = [other_steps[0] for other_steps in others if other_steps]
+    return main_steps + first_steps
+
+
+def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
+    """Return the members with such a fault. The fault's own member comes first, because the advice has its times."""
+    return sorted(nodes_of(incident.alike(fault)), key=lambda node: node != fault.node)
 
 
 def _fault_steps(
@@ -56,42 +65,60 @@ def _fault_steps(
     over_ns = fault.until_ns
     if rule is None:
         return []
-    hosts = _find_hosts(state)
-    node = nodes[0] if nodes else ""
-    host = hosts.get(node, node)
-    words = {
-        "nodes": members_text(sorted_names(nodes)) or "the cluster",
-        "is": "are" if len(nodes) > 1 else "is",
-        "node": node or "the cluster",
-        # All other views have only its name.
-        "host": (node if host == node else f"{node} ({host})") or "the cluster",
-        "peers": members_text([hosts[peer] for peer in state.members if peer not in nodes])
-        or f"the other {state.noun}s",
-        "at": time_text(fault.since_ns),
-        "pl": "s" if len(nodes) > 1 else "",
-    }
-    others = f"its peers {words['peers']}" if len(state.members.keys() - {node}) > 1 else words["peers"]
-    words["ends"] = f"{words['host']} and {others}" if len(nodes) == 1 else f"the {state.noun}s"
-    found = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
+
+    words = _words(nodes, state) | {"at": time_text(fault.since_ns)}
+    advice = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
     if over_ns is None and fault.is_probable and rule.doubt:
-        found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
+        advice[0] = advice[0]._replace(why=f"{advice[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
         example = "The commands use {node} only as an example: check each of {nodes}."
-        found[0] = found[0]._replace(why=f"{found[0].why} {example}".lstrip())
+        advice[0] = advice[0]._replace(why=f"{advice[0].why} {example}".lstrip())
 
     def filled(template: str) -> str:
         return with_noun(template, state.noun).format_map(words)
 
-    found = [step._replace(what=filled(step.what), why=filled(step.why)) for step in found]
-    return adviser_of(state.observers.values()).complete(found, state, nodes, _period(fault.since_ns, over_ns))
+    advice = [step._replace(what=filled(step.what), why=filled(step.why)) for step in advice]
+    return adviser_of(state.observers.values()).complete(advice, state, nodes, _period(fault.since_ns, over_ns))
+
+
+def _words(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
+    """Return the words with which the templates refer to these members and their peers."""
+    hosts = _find_hosts(state)
+    node = nodes[0] if nodes else ""
+    if not node:
+        host = "the cluster"
+    elif hosts.get(node, node) == node:
+        host = node
+    else:
+        host = f"{node} ({hosts[node]})"  # all other views have only the member's name
+
+    peer_hosts = [hosts[peer] for peer in state.members if peer not in nodes]
+    peers = members_text(peer_hosts) or f"the other {state.noun}s"
+    if len(nodes) != 1:
+        ends = f"the {state.noun}s"
+    elif len(peer_hosts) > 1:
+        ends = f"{host} and its peers {peers}"
+    else:
+        ends = f"{host} and {peers}"
+
+    return {
+        "nodes": members_text(sorted_names(nodes)) or "the cluster",
+        "node": node or "the cluster",
+        "host": host,
+        "peers": peers,
+        "ends": ends,
+        "is": "are" if len(nodes) > 1 else "is",
+        "pl": "s" if len(nodes) > 1 else "",
+    }
 
 
 def _templates(rule: Rule, variant: Variant, votes: Votes | None, *, is_over: bool) -> list[Step]:
-    advice = variant.advice or rule.advice
     review = variant.review or rule.review
+    if is_over and review is not None:
+        return list(review)
     if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
-        advice = rule.advice_without_quorum
-    return list(review if is_over and review is not None else advice)
+        return list(rule.advice_without_quorum)
+    return list(variant.advice or rule.advice)
 
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
@@ -101,19 +128,22 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
         state: The current state. If the health is unknown, advice about the connections takes precedence.
         time_text: Formats a time.
     """
-    is_unknown = state.health.level is Health.UNKNOWN
-    found = (_proved_steps(state, time_text) or list(_connection_steps(state))) if is_unknown else []
-    if found:
-        return found[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
-    found += quorum_steps(state)
+    if state.health.level is Health.UNKNOWN:
+        advice = _proved_steps(state, time_text) or list(_connection_steps(state))
+        if advice:
+            return advice[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
+
+    advice = list(quorum_steps(state))
     incidents = sorted(
         state.open_incidents, key=lambda incident: RULES[incident.cause].rank if incident.cause in RULES else 0
     )
     for incident in incidents:
-        own = steps(incident, state, time_text, incident.back_ns)
-        found += own[:1] if len(incidents) > 1 else own
-    found = found or [step for node in state.nodes for step in _lag_steps(state, node)]
-    return list(dict.fromkeys(found))[:MAX_STEPS]
+        incident_steps = steps(incident, state, time_text, incident.back_ns)
+        advice += incident_steps[:1] if len(incidents) > 1 else incident_steps
+
+    if not advice:
+        advice = [step for node in state.nodes for step in _lag_steps(state, node)]
+    return list(dict.fromkeys(advice))[:MAX_STEPS]
 
 
 def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
@@ -124,18 +154,21 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
         state: The current state.
         time_text: Formats a time.
     """
-    found: list[Step] = []
+    advice: list[Step] = []
     for incident in state.open_incidents:
-        if own := [fault for fault in incident.faults if fault.node == node]:
-            fault = max(own, key=lambda fault: fault.weight)
-            nodes = sorted(nodes_of(incident.alike(fault)), key=node.__ne__)
-            found += _fault_steps(fault, nodes, incident.clues, state, time_text)
-    return found or list(_lag_steps(state, node))
+        faults = [fault for fault in incident.faults if fault.node == node]
+        if faults:
+            worst_fault = max(faults, key=lambda fault: fault.weight)
+            nodes = _affected_nodes(incident, worst_fault)
+            advice += _fault_steps(worst_fault, nodes, incident.clues, state, time_text)
+    return advice or list(_lag_steps(state, node))
 
 
 def _period(since_ns: int, over_ns: int | None) -> str:
     """Return the options of journalctl for whole minutes around an incident. UTC is the same on each machine."""
-    ends = {"-S": since_ns - _MINUTE_NS} | ({} if over_ns is None else {"-U": over_ns + _MINUTE_NS})
+    ends = {"-S": since_ns - _MINUTE_NS}
+    if over_ns is not None:
+        ends["-U"] = over_ns + _MINUTE_NS
     return " ".join(
         f"{option} '{date_text(at_ns, UTC)} {minute_text(at_ns, UTC)} UTC'" for option, at_ns in ends.items()
     )
@@ -144,20 +177,24 @@ def _period(since_ns: int, over_ns: int | None) -> str:
 def quorum_steps(state: ClusterState) -> Iterator[Step]:
     """Yield a step that says how many lost voters restore the quorum; nothing if none or all of them are needed."""
     votes = state.health.votes
-    lost = [
-        node
-        for node, member in state.health.members.items()
-        if member.is_lost and node in state.members and not state.members[node].is_learner
-    ]
-    if votes is not None and 0 < (missing := votes.quorum - votes.left) < len(lost):
-        which = " or ".join(lost) if missing == 1 else f"{missing} of {', '.join(lost)}"
+    if votes is None:
+        return
+
+    voters = {node for node, member in state.members.items() if not member.is_learner}
+    lost_voters = [node for node, member in state.health.members.items() if member.is_lost and node in voters]
+    missing = votes.quorum - votes.left
+    if 0 < missing < len(lost_voters):
+        which = " or ".join(lost_voters) if missing == 1 else f"{missing} of {', '.join(lost_voters)}"
         yield Step(f"Bringing back {which} restores the quorum.")
 
 
 def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     """Return the advice for what a source has proved while no member is known, so that there is no incident."""
-    for observer in () if state.members else state.observers.values():
-        for condition in observer.report.conditions:
+    if state.members:
+        return []
+    for observer in state.observers.values():
+        if observer.report.conditions:
+            condition = observer.report.conditions[0]
             fault = Fault(cause=condition.cause, since_ns=state.now_ns)
             return _fault_steps(fault, condition.nodes, (), state, time_text)
     return []
@@ -165,15 +202,15 @@ def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
 def _connection_steps(state: ClusterState) -> Iterator[Step]:
     """Yield what to do so that more is known about the cluster."""
-    servers: dict[str, list[str]] = {}
+    servers_by_step: dict[str, list[str]] = {}
     for observer in state.observers.values():
         if step := explain(observer.connection.cause, "", observer.server, observer.connection.diagnosis).next_step:
-            servers.setdefault(step, []).append(observer.name)
-    for step, names in servers.items():
+            servers_by_step.setdefault(step, []).append(observer.name)
+    for step, names in servers_by_step.items():
         yield Step(step, ", ".join(names))
-    missing = sorted_names(
-        state.members.keys() - observers_by_node(state.observers.values(), connected_only=True).keys()
-    )
+
+    watched_nodes = observers_by_node(state.observers.values(), connected_only=True).keys()
+    missing = sorted_names(state.members.keys() - watched_nodes)
     if missing and state.health.leader is None:
         if state.lists_servers:
             yield Step(f"Add the addresses of {members_text(missing)} to this connection.")

@@ -29,19 +29,24 @@ _ENDINGS: Final = (Ending.EXPIRED, Ending.REMOVED, Ending.RESTARTED, Ending.RECO
 
 def runs(spans: Iterable[Span]) -> list[list[Span]]:
     """Sort spans by their start, and split them into groups at each pause of more than `JOIN_NS`."""
-    found: list[list[Span]] = []
+    groups: list[list[Span]] = []
     end_ns = 0
     for span in sorted(spans, key=lambda span: span.since_ns):
-        if not found or span.since_ns > end_ns + JOIN_NS:
-            found.append([])
-        found[-1].append(span)
-        end_ns = max(end_ns, span.until_ns if span.is_past else max(span.until_ns, span.last_ns))
-    return found
+        if not groups or span.since_ns > end_ns + JOIN_NS:
+            groups.append([])
+        groups[-1].append(span)
+        end_ns = max(end_ns, _end_ns(span))
+    return groups
+
+
+def _end_ns(span: Span) -> int:
+    return span.until_ns if span.is_past else max(span.until_ns, span.last_ns)
 
 
 def covered_ns(periods: Iterable[tuple[int, int]]) -> int:
     """Return the length of the union of the periods, each a (since_ns, until_ns) pair, in any order."""
-    total_ns = end_ns = 0
+    total_ns = 0
+    end_ns = 0
     for since_ns, until_ns in sorted(periods):
         total_ns += max(0, until_ns - max(since_ns, end_ns))
         end_ns = max(end_ns, until_ns)
@@ -56,9 +61,10 @@ class _Candidate:
         self.rule = RULES[spans[0].cause]
         self.node = spans[0].node
         self.since_ns = spans[0].since_ns
-        self.until_ns = max(span.until_ns if span.is_past else max(span.until_ns, span.last_ns) for span in spans)
+        self.until_ns = max(map(_end_ns, spans))
         self.held_s = sum(span.held_s for span in spans if not span.is_past)
         self.is_lasting = any(span.is_lasting for span in spans)
+
         is_proved = any(span.is_past and not span.is_probable for span in spans)
         lost_s = sum(span.held_s for span in spans if span.is_lost)
         self.is_essential = is_proved or self.is_lasting or lost_s >= FOR_S
@@ -75,7 +81,7 @@ class _Candidate:
 
 
 _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
-"""Of a long incident's spans, only the last few change from tick to tick."""
+"""Candidates are cached, because only the last few spans of a long incident change from tick to tick."""
 
 
 def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault, ...]:
@@ -91,93 +97,125 @@ def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault
         At least one fault, in the order in which they began.
     """
     candidates = list(_candidates(spans))
-    causes = [found for found in candidates if found.rule.scope is not Scope.EFFECT]
-    counted = causes if is_exact else _meaningful(causes)
-    effects = [found for found in candidates if found.rule.scope is Scope.EFFECT]
-    accounted = [found for found in causes if found.node or not found.rule.is_planned]
-    for effect in sorted(effects, key=lambda effect: effect.rule.rank):
-        if not _follows_from(effect, accounted if effect.held_s else [*causes, *accounted]):
-            counted = [*counted, effect]
-            accounted = [*accounted, effect]
-    explaining = [found for found in counted if found.rule.explains]
-    named = [found for found in counted if not any(other.explains(found) for other in explaining)]
-    lost = [found for found in named if found.spans[-1].is_lost and not found.is_lasting]
-    owners = {
-        symptom: max((found for found in named if found.explains(symptom)), key=symptom.overlap_ns, default=None)
-        for symptom in causes
-    }
-    faults = (_fault(found, [other for other in causes if owners[other] is found], lost) for found in named)
+    causes = [candidate for candidate in candidates if candidate.rule.scope is not Scope.EFFECT]
+    effects = [candidate for candidate in candidates if candidate.rule.scope is Scope.EFFECT]
+    meaningful_causes = causes if is_exact else _meaningful(causes)
+    troubles = meaningful_causes + _unexplained(effects, causes)
+
+    # Trouble that another one explains is only a symptom. It belongs to the root with which it shares most time.
+    explainers = [trouble for trouble in troubles if trouble.rule.explains]
+    roots = [trouble for trouble in troubles if not any(other.explains(trouble) for other in explainers)]
+    symptoms: dict[_Candidate, list[_Candidate]] = {root: [] for root in roots}
+    for cause in causes:
+        owners = [root for root in roots if root.explains(cause)]
+        if owners:
+            symptoms[max(owners, key=cause.overlap_ns)].append(cause)
+
+    past_losses = [root for root in roots if root.spans[-1].is_lost and not root.is_lasting]
+    faults = (_fault(root, symptoms[root], past_losses) for root in roots)
     return tuple(sorted(faults, key=lambda fault: (fault.since_ns, fault.node)))
 
 
 def _candidates(spans: Sequence[Span]) -> Iterator[_Candidate]:
-    later = [span for span in spans if span.is_past and RULES[span.cause].refutes]
+    refutations = [span for span in spans if span.is_past and RULES[span.cause].refutes]
 
     def corrected(span: Span) -> Span:
-        for other in later:
+        for other in refutations:
             is_refuted = span.cause in RULES[other.cause].refutes and span.node == other.node and not span.is_past
             if is_refuted and other.since_ns <= span.found_ns <= other.until_ns:
                 return replace(span, cause=other.cause, is_probable=True)
         return span
 
-    ordered = sorted(map(corrected, spans), key=lambda span: (span.cause, span.node))
-    for _key, alike in groupby(ordered, lambda span: (span.cause, span.node)):
-        yield from map(_candidate, map(tuple, runs(alike)))
+    sorted_spans = sorted(map(corrected, spans), key=lambda span: (span.cause, span.node))
+    for _key, alike in groupby(sorted_spans, lambda span: (span.cause, span.node)):
+        for run in runs(alike):
+            yield _candidate(tuple(run))
 
 
 def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
     """Leave out guesses, and what a member only seemed to have for a moment."""
-    solid = [found for found in causes if found.is_essential or found.held_s >= _FLICKER_S] or causes
+    solid_causes = [cause for cause in causes if cause.is_essential or cause.held_s >= _FLICKER_S]
+    if not solid_causes:
+        solid_causes = causes
 
-    def counts(found: _Candidate) -> bool:
-        longest_s = max(
-            (other.held_s for other in solid if other.node == found.node and other.touches(found)), default=0
-        )
-        return found.is_essential or found.held_s >= min(_MEANINGFUL_S, _MEANINGFUL_SHARE * longest_s)
+    def is_meaningful(cause: _Candidate) -> bool:
+        rivals = (other for other in solid_causes if other.node == cause.node and other.touches(cause))
+        longest_s = max((rival.held_s for rival in rivals), default=0)
+        return cause.is_essential or cause.held_s >= min(_MEANINGFUL_S, _MEANINGFUL_SHARE * longest_s)
 
-    return list(filter(counts, solid))
+    return list(filter(is_meaningful, solid_causes))
+
+
+def _unexplained(effects: Iterable[_Candidate], causes: list[_Candidate]) -> list[_Candidate]:
+    """Return the effects that follow neither from a cause nor from an effect that ranks before them."""
+    without_planned_changes = [cause for cause in causes if cause.node or not cause.rule.is_planned]
+    unexplained: list[_Candidate] = []
+    for effect in sorted(effects, key=lambda effect: effect.rule.rank):
+        possible_causes = without_planned_changes if effect.held_s else causes
+        if not _follows_from(effect, possible_causes + unexplained):
+            unexplained.append(effect)
+    return unexplained
 
 
 def _follows_from(effect: _Candidate, causes: Iterable[_Candidate]) -> bool:
     others = [cause for cause in causes if cause.rule is not effect.rule]
     if any(cause.since_ns <= effect.since_ns <= effect.until_ns <= cause.until_ns for cause in others):
         return True
-    near = [(cause.since_ns, cause.until_ns) for cause in others if cause.touches(effect, _AFTERMATH_NS)]
-    return bool(near) and covered_ns([*near, (effect.since_ns, effect.until_ns)]) - covered_ns(near) <= _AFTERMATH_NS
+
+    periods = [(cause.since_ns, cause.until_ns) for cause in others if cause.touches(effect, _AFTERMATH_NS)]
+    if not periods:
+        return False
+    uncovered_ns = covered_ns([*periods, (effect.since_ns, effect.until_ns)]) - covered_ns(periods)
+    return uncovered_ns <= _AFTERMATH_NS
 
 
-def _fault(found: _Candidate, symptoms: Iterable[_Candidate], lost: Iterable[_Candidate]) -> Fault:
-    spans = [*found.spans, *(span for symptom in symptoms for span in symptom.spans)]
+def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterable[_Candidate]) -> Fault:
+    spans = [*root.spans, *(span for symptom in symptoms for span in symptom.spans)]
     first = min(spans, key=lambda span: (span.is_past, span.since_ns))  # what is found afterwards is dated less exactly
-    last = _last_span(found, spans)
-    # A member that stays lost keeps the time of its loss, even if the reason changes.
-    before = (other for other in lost if other.node == found.node)
-    ends_ns = [other.until_ns for other in before if first.is_lost and other.spans[-1].last_ns < first.found_ns]
-    is_peak_kept = found.rule.scope is Scope.CAUSE
-    measured = max(found.spans, key=lambda span: ((span.value or 0) if is_peak_kept else 0, span.last_ns))
-    is_lasting = any(span.is_lasting for span in spans)
-    since_ns = max([first.since_ns, *ends_ns])
+    last = _last_span(root, spans)
+
+    since_ns = first.since_ns
+    if first.is_lost:
+        # A member that stays lost keeps the time of its loss, even if the reason changes.
+        for loss in past_losses:
+            if loss.node == root.node and loss.spans[-1].last_ns < first.found_ns:
+                since_ns = max(since_ns, loss.until_ns)
+
+    until_ns = None
+    ending = None
+    if not any(span.is_lasting for span in spans):
+        until_ns = max(since_ns, last.until_ns)
+        ending = min((span.ending for span in spans), key=_ENDINGS.index)
+
+    # A cause is described by its peak, and anything else by its latest value.
+    if root.rule.scope is Scope.CAUSE:
+        measurement = max(root.spans, key=lambda span: (span.value or 0, span.last_ns))
+    else:
+        measurement = max(root.spans, key=lambda span: span.last_ns)
+
     return Fault(
-        cause=found.rule.name,
-        node=found.node,
+        cause=root.rule.name,
+        node=root.node,
         since_ns=since_ns,
-        until_ns=None if is_lasting else max(since_ns, last.until_ns),
+        until_ns=until_ns,
         severity=max(span.severity for span in spans),
-        ending=None if is_lasting else min((span.ending for span in spans), key=_ENDINGS.index),
-        is_probable=all(span.is_probable for span in found.spans),
+        ending=ending,
+        is_probable=all(span.is_probable for span in root.spans),
         is_past=first.is_past,
         is_begin_seen=first.is_begin_seen,
         is_end_seen=last.is_end_seen,
         was_leader=first.was_leader,
-        detail=measured.detail,
-        value=measured.value,
-        variant=measured.variant,
+        detail=measurement.detail,
+        value=measurement.value,
+        variant=measurement.variant,
     )
 
 
-def _last_span(found: _Candidate, spans: Sequence[Span]) -> Span:
+def _last_span(root: _Candidate, spans: Sequence[Span]) -> Span:
     """Return the span with the end of a fault. An uptime dates that better than the monitor's next connection does."""
     last = max(spans, key=lambda span: span.until_ns)
     after_ns = max(last.until_ns - CALM_NS, *(span.since_ns for span in spans))
-    proved = (span for span in found.spans if span.is_past and not span.is_probable and span.until_ns > after_ns)
-    return next(proved, last)
+    for span in root.spans:
+        if span.is_past and not span.is_probable and span.until_ns > after_ns:
+            return span
+    return last

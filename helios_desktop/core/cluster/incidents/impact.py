@@ -16,19 +16,18 @@ from helios_protocol.timestamps import NS
 MAX_CLUES: Final = 32
 _MAX_CLUES_PER_CAUSE: Final = 8
 MAX_MESSAGE_LENGTH: Final = 16_000
-"""Each event of an incident has a copy of its messages."""
+"""Longer messages are cut, because each event of an incident has a copy of its messages."""
 
 
 def with_clues(incident: Incident, tick: TickFindings) -> Incident:
     """Return the incident with its `clues` extended from the tick's findings that match its open spans."""
-    own = {span.key for span in incident.spans if span.is_open}
-    found = (
-        replace(clue, at_ns=clue.at_ns or span.since_ns)
-        for span, finding in tick.findings
-        if span.key in own
-        for clue in finding.clues
-    )
-    return _with_more(incident, (*found, *_kept_running(incident, tick.facts)))
+    open_keys = {span.key for span in incident.spans if span.is_open}
+    clues: list[Clue] = []
+    for span, finding in tick.findings:
+        if span.key in open_keys:
+            clues += (replace(clue, at_ns=clue.at_ns or span.since_ns) for clue in finding.clues)
+    clues += _kept_running(incident, tick.facts)
+    return _with_more(incident, clues)
 
 
 def with_writes(incident: Incident, tick: TickFindings) -> Incident:
@@ -38,17 +37,21 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     """
     if incident.over_ns is not None:
         return incident
+
     writes = tick.facts.writes.writes
-    rises = tick.facts.state.writes.rises
-    incident = replace(incident, saw_outage=incident.saw_outage or writes is Writes.STOPPED)
+    if writes is Writes.STOPPED:
+        incident = replace(incident, saw_outage=True)
     if tick.is_exact:  # such ticks are not seconds
         return incident
-    return replace(
-        incident,
-        wrote=incident.wrote or any(rise.after_ns > incident.since_ns for rise in rises[-1:]),
-        slow_s=incident.slow_s + (writes is Writes.SLOW),
-        unknown_s=incident.unknown_s + (writes in (Writes.UNKNOWN, Writes.IDLE)),
-    )
+
+    rises = tick.facts.state.writes.rises
+    if rises and rises[-1].after_ns > incident.since_ns:
+        incident = replace(incident, wrote=True)
+    if writes is Writes.SLOW:
+        incident = replace(incident, slow_s=incident.slow_s + 1)
+    elif writes in (Writes.UNKNOWN, Writes.IDLE):
+        incident = replace(incident, unknown_s=incident.unknown_s + 1)
+    return incident
 
 
 def with_leader(incident: Incident, tick: TickFindings) -> Incident:
@@ -63,51 +66,60 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
     is_known = not tick.is_exact or facts.leadership.exists or left < evidence.quorum
     if is_known and (incident.votes is None or left < incident.votes.left):
         incident = replace(incident, votes=Votes(left, len(evidence.voters), evidence.quorum))
-    old = tick.leader_before(incident.since_ns, incident.since_ns)
-    new = facts.leadership.leader
-    if old and new and incident.nodes and not incident.is_planned:
-        incident = replace(incident, new_leader=None if new == old else new)
+
+    old_leader = tick.leader_before(incident.since_ns, within_ns=incident.since_ns)  # however long ago
+    new_leader = facts.leadership.leader
+    if old_leader and new_leader and incident.nodes and not incident.is_planned:
+        incident = replace(incident, new_leader=None if new_leader == old_leader else new_leader)
     return _with_more(incident, _elections(incident, facts))
 
 
-def _with_more(incident: Incident, found: Iterable[Clue]) -> Incident:
+def _with_more(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
+    """Add clues while there is room. A clue replaces a smaller one of its kind and member, but keeps the old time."""
     clues = {(clue.kind, clue.node): clue for clue in incident.clues}
     counts = Counter(clue.cause for clue in incident.clues)
-    for clue in found:
+    for clue in new_clues:
         old = clues.get((clue.kind, clue.node))
-        has_room = len(clues) < MAX_CLUES and counts[clue.cause] < _MAX_CLUES_PER_CAUSE
-        if has_room if old is None else clue.value > old.value:
-            message = clue.message and replace(clue.message, text=clue.message.text[:MAX_MESSAGE_LENGTH])
-            clues[clue.kind, clue.node] = replace(clue, at_ns=(old or clue).at_ns, message=message)
-            counts[clue.cause] += old is None
+        if old is None:
+            if len(clues) >= MAX_CLUES or counts[clue.cause] >= _MAX_CLUES_PER_CAUSE:
+                continue
+            counts[clue.cause] += 1
+            at_ns = clue.at_ns
+        elif clue.value > old.value:
+            at_ns = old.at_ns
+        else:
+            continue
+
+        message = clue.message
+        if message is not None:
+            message = replace(message, text=message.text[:MAX_MESSAGE_LENGTH])
+        clues[clue.kind, clue.node] = replace(clue, at_ns=at_ns, message=message)
     return replace(incident, clues=tuple(clues.values()))
 
 
 def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
     since_ns = incident.since_ns
-    known = {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
+    known_leaders = {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
     for span in facts.state.leaderships[-20:]:
-        if span.leader in known or (span.elected_ns or 0) < since_ns:
+        if span.leader in known_leaders or (span.elected_ns or 0) < since_ns:
             continue
+
+        clue = Clue(kind=ELECTED_CLUE, node=span.leader, at_ns=span.elected_ns or span.since_ns)
         observer = facts.evidence.valid.get(span.leader)
-        role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None
-        term = "" if span.term is None else f" in term {span.term}"
-        yield Clue(
-            kind=ELECTED_CLUE,
-            node=span.leader,
-            at_ns=span.elected_ns or span.since_ns,
-            text=f"{span.leader} reports that it leads{term}." if role else "",
-            message=role.observation if role else None,
-        )
+        if observer and observer.report.role and observer.report.has_role(Role.LEADER):
+            term = "" if span.term is None else f" in term {span.term}"
+            text = f"{span.leader} reports that it leads{term}."
+            clue = replace(clue, text=text, message=observer.report.role.observation)
+        yield clue
 
 
 def _kept_running(incident: Incident, facts: Facts) -> Iterator[Clue]:
     """Yield a clue for each member whose uptime, reported after its fault, goes back to before the fault."""
     for fault in incident.faults:
         observer = facts.evidence.valid.get(fault.node)
-        started = None if observer is None else observer.report.started_ns
-        if started and fault.until_ns and started.at_ns >= fault.until_ns and started.value < fault.since_ns - 2 * NS:
+        start = None if observer is None else observer.report.started_ns
+        if start is None or not fault.until_ns:
+            continue
+        if start.at_ns >= fault.until_ns and start.value < fault.since_ns - 2 * NS:
             text = f"{fault.node} was not restarted. Its process started before the incident."
-            yield Clue(
-                kind=KEPT_RUNNING_CLUE, node=fault.node, at_ns=started.at_ns, text=text, message=started.observation
-            )
+            yield Clue(kind=KEPT_RUNNING_CLUE, node=fault.node, at_ns=start.at_ns, text=text, message=start.observation)

@@ -63,30 +63,35 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
     is_open = is_open and not incident.is_closed
     is_over = incident.over_ns is not None
     if is_open:
-        shown = incident
+        as_shown = incident
         until_ns = incident.over_ns or last_ns
-        state, sign = ("recovering", "≈ ") if is_over else ("ongoing", "")
+        state = "recovering" if is_over else "ongoing"
+        sign = "≈ " if is_over else ""
     else:
-        shown = incident.cut_off(last_ns)
+        as_shown = incident.cut_off(last_ns)
         until_ns = incident.lasted_until_ns(last_ns)
         state = "" if is_over else END_UNKNOWN
         sign = "" if is_over and incident.is_begin_seen else "> "
+
     since_ns = incident.since_ns
     has_duration = incident.title.has_duration or not (is_over or incident.is_countdown)
-    what, outage = shown.clauses(shown.title.present if shown.over_ns is None else shown.title.past)
+    duration = sign + length_text(since_ns, until_ns) if has_duration and until_ns > since_ns else ""
+
+    title = as_shown.title.present if as_shown.over_ns is None else as_shown.title.past
+    what, outage = as_shown.clauses(title)
     return IncidentRow(
-        incident=shown if is_over else incident,
+        incident=as_shown if is_over else incident,
         severity=incident.severity,
         at_ns=since_ns,
         last_ns=last_ns,
         is_open=is_open,
         duration_ns=max(0, until_ns - since_ns),
-        duration=sign + length_text(since_ns, until_ns) if has_duration and until_ns > since_ns else "",
+        duration=duration,
         state=state,
         what=as_sentence(what, *incident.nodes),
-        writes=as_sentence(outage, *incident.names) if outage else _other_effect(shown),
-        sentence=shown.sentence,
-        summary=one_line(shown.summary("")),
+        writes=as_sentence(outage, *incident.names) if outage else _other_effect(as_shown),
+        sentence=as_shown.sentence,
+        summary=one_line(as_shown.summary("")),
     )
 
 
@@ -97,28 +102,30 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
         The rows, oldest first; `[row]` if there is only one episode, or a fault has a cause that is not in `RULES`.
     """
     incident = row.incident
-    if any(fault.cause not in RULES for fault in incident.faults) or len(episodes := episodes_of(incident.faults)) == 1:
+    if any(fault.cause not in RULES for fault in incident.faults):
+        return [row]
+    episodes = episodes_of(incident.faults)
+    if len(episodes) == 1:
         return [row]
 
-    def nearest(since_ns: int, until_ns: int) -> list[Fault]:
+    def nearest_episode(since_ns: int, until_ns: int) -> list[Fault]:
         def overlap_ns(fault: Fault) -> int:
             return min(until_ns, fault.until_ns or until_ns) - max(since_ns, fault.since_ns)
 
         return max(episodes, key=lambda episode: max(map(overlap_ns, episode)))
 
-    spans = [(nearest(span.since_ns, span.until_ns), span) for span in incident.spans]
-    outages = [(nearest(outage.began_ns[1], outage.lasted_until_ns), outage) for outage in incident.outages]
-    pieces = (
-        replace(
-            incident if faults is episodes[-1] else replace(incident, is_closed=True, new_leader=None),
-            faults=tuple(faults),
-            title=title_of(faults),
-            spans=tuple(span for owner, span in spans if owner is faults),
-            outages=tuple(outage for owner, outage in outages if owner is faults),
-        )
-        for faults in episodes
-    )
-    return [incident_row(piece, row.last_ns, is_open=row.is_open) for piece in pieces]
+    spans = [(nearest_episode(span.since_ns, span.until_ns), span) for span in incident.spans]
+    outages = [(nearest_episode(outage.began_ns[1], outage.lasted_until_ns), outage) for outage in incident.outages]
+
+    rows = []
+    for episode in episodes:
+        own_spans = tuple(span for owner, span in spans if owner is episode)
+        own_outages = tuple(outage for owner, outage in outages if owner is episode)
+        piece = replace(incident, faults=tuple(episode), title=title_of(episode), spans=own_spans, outages=own_outages)
+        if episode is not episodes[-1]:
+            piece = replace(piece, is_closed=True, new_leader=None)
+        rows.append(incident_row(piece, row.last_ns, is_open=row.is_open))
+    return rows
 
 
 def _other_effect(incident: Incident) -> str:
@@ -156,8 +163,8 @@ def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) ->
         later: `final_rows` or `open_rows`, which know more than the last event. Such a row wins unless the incident had
             been resolved.
     """
-    last = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
-    resolved = {key for key, (incident, _at_ns) in last.items() if incident.until_ns is not None}
-    rows = {key: incident_row(*known) for key, known in last.items()}
-    rows |= {row.incident.key: row for row in later if row.incident.key not in resolved}
+    latest = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
+    resolved_keys = {key for key, (incident, _at_ns) in latest.items() if incident.until_ns is not None}
+    rows = {key: incident_row(incident, at_ns) for key, (incident, at_ns) in latest.items()}
+    rows |= {row.incident.key: row for row in later if row.incident.key not in resolved_keys}
     return list(rows.values())

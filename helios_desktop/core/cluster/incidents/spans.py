@@ -16,7 +16,7 @@ from helios_protocol.timestamps import NS, EpochNs
 WHOLE_CLUSTER: Final = ""
 """The `Span.node` of what blames no member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""More of the time between two ticks does not count as observed. Our choice: two late ticks are enough for an alert."""
+"""At most this much time between two ticks counts as observed. Our choice: two late ticks suffice for an alert."""
 _UNSEEN_NS: Final = 15 * NS
 """After three of a gateway's status periods without a view of the trouble, the time of its end is unknown."""
 _FOUND_NS: Final = 4 * NS
@@ -60,8 +60,8 @@ class TickFindings:
         """
         if not span.is_open:
             return span
-        if (found := self.spans.get(span.key)) is not None:
-            return self._extended(span, found)
+        if (new_span := self.spans.get(span.key)) is not None:
+            return self._extended(span, new_span)
         if span.is_past:
             return replace(span, is_open=False)
         would_be_found = self.is_exact or RULES[span.cause].is_visible(self.facts, span.node)
@@ -72,27 +72,33 @@ class TickFindings:
         gap_ns = max(0, self.now_ns - span.last_ns)
         return gap_ns if self.is_exact else min(gap_ns, most_ns)
 
-    def _extended(self, span: Span, found: Span) -> Span:
-        is_milder = bool(span.value) if found.value is None else span.value is not None and found.value < span.value
+    def _extended(self, span: Span, new_span: Span) -> Span:
+        if new_span.value is None:
+            is_milder = bool(span.value)
+        else:
+            is_milder = span.value is not None and new_span.value < span.value
         keeps_peak = RULES[span.cause].scope is Scope.CAUSE
-        measured = span if is_milder and keeps_peak else found
+        measurement = span if is_milder and keeps_peak else new_span
+
         return replace(
             span,
-            until_ns=max(span.until_ns, found.until_ns),
+            until_ns=max(span.until_ns, new_span.until_ns),
             last_ns=self.now_ns,
             held_s=span.held_s + self._observed_ns(span, _MAX_TICK_NS) / NS,
-            lingers_ns=found.lingers_ns,
-            detail=measured.detail,
-            value=measured.value,
+            lingers_ns=new_span.lingers_ns,
+            detail=measurement.detail,
+            value=measurement.value,
         )
 
     def _ended(self, span: Span) -> Span:
         observed_ns = self._observed_ns(span, NS)
-        member = self.facts.members.get(span.node)
         span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
+
+        member = self.facts.members.get(span.node)
         is_unreported = member is not None and member.reason is not None and member.reason.evidence is None
         was_just_found = self.now_ns - span.last_ns <= _UNSEEN_NS
-        is_end_seen = self.is_exact or (was_just_found and not (span.is_lost and is_unreported))
+        is_return_unseen = span.is_lost and is_unreported
+        is_end_seen = self.is_exact or (was_just_found and not is_return_unseen)
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def remembered(self) -> tuple[Span, ...]:
@@ -100,9 +106,10 @@ class TickFindings:
         recent = self.facts.state.recent_findings
         latest = {(span.cause, span.node, span.is_past): span for span in recent}
         for span in self.spans.values():
-            old = latest.get((span.cause, span.node, span.is_past), span)
+            key = (span.cause, span.node, span.is_past)
+            old = latest.get(key, span)
             since_ns = old.since_ns if self.now_ns - old.last_ns <= KEEP_FIRING_NS else span.since_ns
-            latest[span.cause, span.node, span.is_past] = replace(span, since_ns=since_ns)
+            latest[key] = replace(span, since_ns=since_ns)
         return tuple(span for span in latest.values() if self.now_ns - span.last_ns <= _REMEMBERED_NS)
 
     def _new_spans(self, finding: Finding) -> Iterator[Span]:
@@ -111,14 +118,19 @@ class TickFindings:
         since_ns = now_ns if finding.since_ns is None else min(finding.since_ns, now_ns)
         lingers_ns = 0 if self.is_exact else finding.lingers_ns or rule.lingers_ns
         until_ns = now_ns - lingers_ns if finding.until_ns is None else finding.until_ns
-        severity = finding.severity or _SEVERITIES.get(finding.level, Severity.NOTICE)
+
         if rule.is_planned and finding.level is not Health.CRITICAL:
             severity = Severity.NOTICE
+        else:
+            severity = finding.severity or _SEVERITIES.get(finding.level, Severity.NOTICE)
+
         can_be_lost = rule.scope is Scope.CAUSE and finding.level is not Health.HEALTHY
         blames_nobody = rule.scope is Scope.EFFECT or not finding.nodes
-        for node in (WHOLE_CLUSTER,) if blames_nobody else finding.nodes:
+        nodes = (WHOLE_CLUSTER,) if blames_nobody else finding.nodes
+        for node in nodes:
             member = self.facts.members.get(node) if can_be_lost else None
             is_lost = member is not None and member.is_lost
+            is_begin_seen = (member is None or member.is_begin_seen) and self._is_begin_seen(finding, is_lost=is_lost)
             span = Span(
                 cause=finding.cause,
                 node=node,
@@ -131,8 +143,7 @@ class TickFindings:
                 found_ns=now_ns,
                 last_ns=now_ns,
                 lingers_ns=lingers_ns,
-                is_begin_seen=(member is None or member.is_begin_seen)
-                and self._is_begin_seen(finding, is_lost=is_lost),
+                is_begin_seen=is_begin_seen,
                 was_leader=self.leader_before(since_ns, _NOTICED_NS) == node,
                 detail=finding.detail,
                 value=finding.value,
@@ -156,11 +167,9 @@ class TickFindings:
 
     def _is_replaced(self, span: Span) -> bool:
         """Return whether the rules now say something else about the member, which hides the old finding."""
-        return any(
-            other.cause == span.cause or (other.is_lost and RULES[span.cause].scope is Scope.CAUSE)
-            for other in self.spans.values()
-            if other.node == span.node
-        )
+        is_cause = RULES[span.cause].scope is Scope.CAUSE
+        member_spans = (other for other in self.spans.values() if other.node == span.node)
+        return any(other.cause == span.cause or (is_cause and other.is_lost) for other in member_spans)
 
     def _ending(self, span: Span) -> Ending:
         rule = RULES[span.cause]
@@ -169,6 +178,7 @@ class TickFindings:
             return Ending.EXPIRED
         if span.node != WHOLE_CLUSTER and span.node not in state.members:
             return Ending.REMOVED
+
         restarts = (change for change in state.changes if (change.kind, change.node) == ("restarted", span.node))
         has_restarted = any(span.since_ns <= change.at_ns and change.after_ns <= span.until_ns for change in restarts)
         return Ending.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else Ending.RECOVERED
@@ -180,11 +190,14 @@ class TickFindings:
         since_ns = finding.since_ns
         if self.is_exact:
             return since_ns is not None
+
         first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=self.now_ns)
-        watched_ns = max([first_ns, *(span.until_ns for span in state.blind_spans[-1:] if span.until_ns is not None)])
+        blind_until_ns = state.blind_spans[-1].until_ns if state.blind_spans else None
+        watched_ns = first_ns if blind_until_ns is None else max(first_ns, blind_until_ns)
         if since_ns is None:
             # A rule needs several reports to find a disturbance, so that is older than its finding.
             return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + _NOTICED_NS
+
         began_with_watching = watched_ns - NS <= since_ns < watched_ns + _FOUND_NS
         # A lost member is known to have taken part until then.
         return since_ns > first_ns and (is_lost or not began_with_watching)

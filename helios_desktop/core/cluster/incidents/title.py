@@ -24,13 +24,14 @@ def title_of(faults: Sequence[Fault]) -> Title:
     Args:
         faults: At least one fault, oldest first, all with a cause in `RULES`.
     """
-    over = [fault for fault in faults if fault.until_ns is not None]
-    lasting = [fault for fault in faults if fault.until_ns is None]
-    again = {_trouble(fault) for fault in lasting}
-    earlier = parts_of([fault for fault in over if _trouble(fault) not in again])
+    ended_faults = [fault for fault in faults if fault.until_ns is not None]
+    lasting_faults = [fault for fault in faults if fault.until_ns is None]
+    lasting_troubles = {_trouble(fault) for fault in lasting_faults}
+    earlier_parts = parts_of([fault for fault in ended_faults if _trouble(fault) not in lasting_troubles])
+
     parts = parts_of(faults)
     return Title(
-        _joined([*earlier, *parts_by_cause(lasting)], is_present=True),
+        _joined([*earlier_parts, *parts_by_cause(lasting_faults)], is_present=True),
         _joined(parts),
         _joined(parts, is_timed=True),
         has_duration=len(parts) > 1 or (RULES[faults[0].cause].has_duration and not faults[0].is_length_unknown),
@@ -52,13 +53,17 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
         The groups, oldest first. A group has faults with one cause that began together, or form a rolling restart. A
         fault that recurs joins the group of its first occurrence.
     """
-    first = {_trouble(fault): fault for fault in reversed(faults)}
-    distinct = (fault for fault in faults if first[_trouble(fault)] is fault)
+    first_occurrence = {_trouble(fault): fault for fault in reversed(faults)}
+    first_faults = (fault for fault in faults if first_occurrence[_trouble(fault)] is fault)
     parts: list[Part] = []
-    for _key, alike in groupby(distinct, lambda fault: (fault.cause, fault.is_probable)):
+    for _key, alike in groupby(first_faults, lambda fault: (fault.cause, fault.is_probable)):
         part = list(alike)
-        parts += [part] if _is_one_at_a_time(part) else _by_time(part)
-    return [[fault for fault in faults if first[_trouble(fault)] in part] for part in parts]
+        if _is_one_at_a_time(part):
+            parts.append(part)
+        else:
+            parts += _by_time(part)
+
+    return [[fault for fault in faults if first_occurrence[_trouble(fault)] in part] for part in parts]
 
 
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
@@ -67,18 +72,24 @@ def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
     A new episode begins with a fault that starts more than a second after all earlier faults have ended. Consecutive
     episodes that repeat the same trouble are joined.
     """
-    unbroken: list[list[Fault]] = []
+    periods: list[list[Fault]] = []
     for fault in faults:
-        if not unbroken or all(other.until_ns and other.until_ns + NS < fault.since_ns for other in unbroken[-1]):
-            unbroken.append([])
-        unbroken[-1].append(fault)
-    return [list(chain(*alike)) for _key, alike in groupby(unbroken, lambda some: set(map(_trouble, some)))]
+        last_period = periods[-1] if periods else []
+        if all(other.until_ns and other.until_ns + NS < fault.since_ns for other in last_period):
+            periods.append([fault])
+        else:
+            last_period.append(fault)
+
+    by_troubles = groupby(periods, lambda period: set(map(_trouble, period)))
+    return [list(chain(*repeats)) for _troubles, repeats in by_troubles]
 
 
 def parts_by_cause(faults: Sequence[Fault]) -> list[Part]:
     """Return one list of faults per `Fault.cause`, regardless of their times, in order of first appearance."""
-    causes = dict.fromkeys(fault.cause for fault in faults)
-    return [[fault for fault in faults if fault.cause == cause] for cause in causes]
+    by_cause: dict[str, list[Fault]] = {}
+    for fault in faults:
+        by_cause.setdefault(fault.cause, []).append(fault)
+    return list(by_cause.values())
 
 
 def _by_time(faults: Part) -> Iterator[Part]:
@@ -96,35 +107,41 @@ def _is_one_at_a_time(part: Part) -> bool:
 
 
 def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
-    worst = sorted(parts, key=lambda part: max(fault.weight for fault in part))[-_MAX_PARTS:]
-    # What lasts is always named, because an alert may be about it.
-    shown = [part for part in parts if part in worst or (is_present and part[0].until_ns is None)]
+    """Join the phrases of the most important parts. The flags are those of `phrase`."""
 
     def is_present_part(part: Part) -> bool:
         return is_present and part[0].until_ns is None
 
-    def in_order(some: Sequence[Part]) -> str:
-        text = phrase(some[0], is_present=is_present, is_timed=is_timed)
-        for before, part in pairwise(some):
+    def in_order(sequence: Sequence[Part]) -> str:
+        text = phrase(sequence[0], is_present=is_present, is_timed=is_timed)
+        for before, part in pairwise(sequence):
             is_later = part[0].since_ns - before[0].since_ns >= TOGETHER_NS and not is_present_part(part)
             if is_later:
                 word = "then"
-            elif is_present_part(part) > is_present_part(before):
+            elif is_present_part(part) and not is_present_part(before):
                 word = "and now"
             else:
                 word = "and"
             text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
         return text
 
+    worst_parts = sorted(parts, key=lambda part: max(fault.weight for fault in part))[-_MAX_PARTS:]
+    # What lasts is always named, because an alert may be about it.
+    named_parts = [part for part in parts if part in worst_parts or is_present_part(part)]
+
     # A sentence is cut from its end, so it begins with the worst part; of equal ones, with the first.
-    head = max(shown, key=lambda part: max(fault.weight[:2] for fault in part))
-    others = [part for part in shown if part is not head]
-    earlier = [part for part in shown[: shown.index(head)] if not is_present_part(part)]
+    head = max(named_parts, key=lambda part: max(fault.weight[:2] for fault in part))
+    others = [part for part in named_parts if part is not head]
+    earlier = [part for part in named_parts[: named_parts.index(head)] if not is_present_part(part)]
+
     text = in_order([head, *(part for part in others if part not in earlier)])
     if earlier:
-        is_alone = len(earlier) == len(others) and earlier[-1][0].since_ns + TOGETHER_NS > head[0].since_ns
-        text += f"{', and' if is_alone and not is_present_part(head) else '; before that,'} {in_order(earlier)}"
-    return text if len(shown) == len(parts) else f"{text}, and more ({sum(map(len, parts))} faults in all)"
+        began_together = len(earlier) == len(others) and earlier[-1][0].since_ns + TOGETHER_NS > head[0].since_ns
+        connector = ", and" if began_together and not is_present_part(head) else "; before that,"
+        text += f"{connector} {in_order(earlier)}"
+    if len(named_parts) < len(parts):
+        text += f", and more ({sum(map(len, parts))} faults in all)"
+    return text
 
 
 def rule_of(part: Part) -> Rule:
@@ -146,18 +163,26 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
     nodes = nodes_of(part)
     is_in_turn = _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
-    detail = max(part, key=lambda fault: fault.weight).detail
-    if rule.is_planned and not nodes:  # each of them is another change
-        *earlier, last = (fault.detail for fault in part)
-        detail = ", then ".join([*earlier[:1], *(["others"] if earlier[1:] else []), last])
+
+    if rule.is_planned and not nodes:  # each fault is another change
+        changes = [fault.detail for fault in part]
+        if len(changes) > 2:
+            changes = [changes[0], "others", changes[-1]]
+        detail = ", then ".join(changes)
+    else:
+        detail = max(part, key=lambda fault: fault.weight).detail
+
+    proved_nodes = {fault.node for fault in part if not fault.is_probable}
+    is_over = not is_present or all(fault.until_ns is not None for fault in part)
     text = rule.phrase(
         nodes,
         detail,
-        is_probable=not {fault.node for fault in part} <= {fault.node for fault in part if not fault.is_probable},
-        is_over=not is_present or all(fault.until_ns is not None for fault in part),
-        duration=duration and f" {duration}",
+        is_probable=any(fault.node not in proved_nodes for fault in part),
+        is_over=is_over,
+        duration=f" {duration}" if duration else "",
         is_leader=is_leader,
     )
+
     if all(fault.ending is Ending.REMOVED for fault in part) and rule.has_end:
         return f"{text}, until {'it was' if len(nodes) == 1 else 'they were'} removed"
     return f"{text}, one at a time" if is_in_turn else text
@@ -174,12 +199,19 @@ def duration_of(part: Part) -> str:
         return ""
     if any(fault.is_length_unknown for fault in part):
         return ""
-    is_uneven = max(max(ends_ns) - min(ends_ns), part[-1].since_ns - part[0].since_ns) > TOGETHER_NS
-    if len(part) > len({fault.node for fault in part}):
-        word = "on and off for"
-    elif not all(fault.is_begin_seen and fault.is_end_seen for fault in part):
-        shortest, until_ns = min(zip(part, ends_ns, strict=True), key=lambda timed: timed[1] - timed[0].since_ns)
-        return f"for at least {length_text(shortest.since_ns, until_ns)}" if until_ns - shortest.since_ns >= NS else ""
-    else:
-        word = "for up to" if is_uneven or all(fault.is_past for fault in part) else "for"
-    return f"{word} {length_text(part[0].since_ns, max(ends_ns))}"
+
+    length = length_text(part[0].since_ns, max(ends_ns))
+    has_repeats = len(part) > len({fault.node for fault in part})
+    if has_repeats:
+        return f"on and off for {length}"
+
+    if not all(fault.is_begin_seen and fault.is_end_seen for fault in part):
+        periods = zip((fault.since_ns for fault in part), ends_ns, strict=True)
+        since_ns, until_ns = min(periods, key=lambda period: period[1] - period[0])
+        return f"for at least {length_text(since_ns, until_ns)}" if until_ns - since_ns >= NS else ""
+
+    start_spread_ns = part[-1].since_ns - part[0].since_ns
+    end_spread_ns = max(ends_ns) - min(ends_ns)
+    if max(start_spread_ns, end_spread_ns) > TOGETHER_NS or all(fault.is_past for fault in part):
+        return f"for up to {length}"
+    return f"for {length}"
