@@ -31,11 +31,14 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
         return None
     if not state.members:
         return state.last_seen
+
+    # A fact that this run has not compared yet is passed on to the next run.
     pending = state.last_seen or LastSeen(0)
+    members = () if _hides_members(state) else tuple(state.members)
     observers = state.observers.values()
     seen = LastSeen(
         at_ns=max((observer.report.reported_ns for observer in observers), default=state.now_ns),
-        members=pending.members or (() if _hides_members(state) else tuple(state.members)),
+        members=pending.members or members,
         leader=pending.leader,
         term=pending.term,
         commit_index=pending.commit_index,
@@ -43,6 +46,7 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
     )
     if not state.leaderships:
         return seen
+
     last = state.leaderships[-1]
     return replace(seen, leader=last.leader, term=last.term, commit_index=_commit_index(state))
 
@@ -77,64 +81,64 @@ def compare_with_last_run(
     """
     is_tick = observation.kind is Kind.TICK
     seen = state.last_seen
-    found = list[Event]()
     if is_tick and observation.source == _SOURCE:
         seen = _decode(observation)
     if seen is None or state.is_simulated:
         return state, tuple(events)
+
     if seen.members and state.members and state.members.keys().isdisjoint(seen.members) and not _hides_members(state):
-        # A stray node may have responded first. Otherwise there is nothing to compare.
+        # A stray node may have responded first, so the others get time. If none is known, there is nothing to compare.
         observers = state.observers.values()
         have_all_responded = all(observer.report.status or observer.other_cluster for observer in observers)
-        if not (is_tick and (have_all_responded or any(has_waited(state, observer) for observer in observers))):
+        is_due = have_all_responded or any(has_waited(state, observer) for observer in observers)
+        if not (is_tick and is_due):
             return state, tuple(events)
-        event = inferred(
-            event_type="unknown_members",
-            node="",
-            body=OtherCluster(tuple(state.members)),
-            observation=observation,
-            before=None,
-        )
+        body = OtherCluster(tuple(state.members))
+        event = inferred("unknown_members", "", body, observation, before=None)
         return replace(state, last_seen=None), (*events, replace(event, after_ns=seen.at_ns))
+
+    all_events: list[Event] = []
     for event in events:
         if isinstance(event.body, LeaderChange) and seen.leader is not None:
-            found.append(_first_leader(seen, event, event.body))
+            all_events.append(_first_leader(seen, event, event.body))
             seen = replace(seen, leader=None)
         else:
-            found.append(event)
+            all_events.append(event)
     if is_tick:
-        seen, later = _compare_at_tick(state, seen, observation)
-        found += later
+        seen, tick_events = _compare_at_tick(state, seen, observation)
+        all_events += tick_events
+
     is_pending = seen.leader or seen.term or seen.members or seen.started_ns
-    return replace(state, last_seen=seen if is_pending else None), tuple(found)
+    return replace(state, last_seen=seen if is_pending else None), tuple(all_events)
 
 
 def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
     """Return the facts that cannot be compared yet, and the events of the others."""
-    found = list[Event]()
-    is_due = any(has_waited(state, observer) for observer in state.observers.values())
-    if seen.term and seen.leader is None and (is_due or (state.term or 0) >= seen.term):
-        found += _resets(state, seen, observation)
-        seen = replace(seen, term=None)
-    if seen.members and (lister := _trusted_lister(state)) is not None:
+    events: list[Event] = []
+
+    if seen.term and seen.leader is None:
+        is_due = any(has_waited(state, observer) for observer in state.observers.values())
+        if is_due or (state.term or 0) >= seen.term:
+            events += _resets(state, seen, observation)
+            seen = replace(seen, term=None)
+
+    lister = _trusted_lister(state) if seen.members else None
+    if lister is not None:
         for change in _member_changes(state, seen):
-            event = inferred(
-                event_type="peer_change",
-                node=change.peer_id,
-                body=change,
-                observation=observation,
-                before=lister.report.last_report,
-            )
-            found.append(replace(event, after_ns=seen.at_ns))
+            event = inferred("peer_change", change.peer_id, change, observation, before=lister.report.last_report)
+            events.append(replace(event, after_ns=seen.at_ns))
         seen = replace(seen, members=())
+
     if seen.started_ns:
         started_ns = _start_times(state)
         for node in sorted(seen.started_ns.keys() & started_ns.keys()):
             if started_ns[node] > seen.at_ns:
                 body = NodeRestarted(node, seen.at_ns - seen.started_ns[node], state.now_ns - started_ns[node])
-                found.append(replace(inferred("node_restarted", node, body, observation, None), after_ns=seen.at_ns))
-        seen = replace(seen, started_ns={node: at for node, at in seen.started_ns.items() if node not in started_ns})
-    return seen, found
+                event = inferred("node_restarted", node, body, observation, before=None)
+                events.append(replace(event, after_ns=seen.at_ns))
+        pending_starts = {node: at_ns for node, at_ns in seen.started_ns.items() if node not in started_ns}
+        seen = replace(seen, started_ns=pending_starts)
+    return seen, events
 
 
 def _decode(observation: Observation) -> LastSeen | None:
@@ -166,18 +170,17 @@ def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
 
 
 def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> Iterator[Event]:
-    """No election lowers the term (Raft paper, figure 2)."""
+    """Yield a `cluster_reset` if the term has fallen. No election lowers the term (Raft paper, figure 2)."""
     if state.term and seen.term and state.term < seen.term:
         body = ClusterReset(seen.term, state.term, seen.commit_index, _commit_index(state))
-        yield replace(
-            inferred(event_type="cluster_reset", node="", body=body, observation=observation, before=None),
-            after_ns=seen.at_ns,
-        )
+        event = inferred("cluster_reset", "", body, observation, before=None)
+        yield replace(event, after_ns=seen.at_ns)
 
 
 def has_waited(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether the others had time to report since this one did. A partitioned member can be far behind."""
-    return state.now_ns - (observer.freshness.steady_ns or state.now_ns) >= observer.capabilities.status_period_ns
+    steady_since_ns = observer.freshness.steady_ns or state.now_ns
+    return state.now_ns - steady_since_ns >= observer.capabilities.status_period_ns
 
 
 def _trusted_lister(state: ClusterState) -> ObserverState | None:
@@ -191,7 +194,10 @@ def _trusted_lister(state: ClusterState) -> ObserverState | None:
 
 
 def _member_changes(state: ClusterState, seen: LastSeen) -> Iterator[PeerChange]:
-    reported = {change.node for change in state.changes if change.kind in {"added", "removed"}}
-    for node in sorted((state.members.keys() ^ seen.members) - reported):
-        member = state.members.get(node)
-        yield PeerChange(node, "removed") if member is None else PeerChange(node, "added", member.address or None)
+    changed_nodes = state.members.keys() ^ seen.members
+    reported_nodes = {change.node for change in state.changes if change.kind in {"added", "removed"}}
+    for node in sorted(changed_nodes - reported_nodes):
+        if node in state.members:
+            yield PeerChange(node, "added", state.members[node].address or None)
+        else:
+            yield PeerChange(node, "removed")

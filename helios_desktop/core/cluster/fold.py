@@ -65,11 +65,10 @@ from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerC
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
 """Beyond this, the observers of removed members are forgotten."""
+_MAX_ERROR_LENGTH: Final = 1_000
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 
 FoldResult = tuple[ClusterState, tuple[Event, ...]]
-
-_MAX_ERROR_LENGTH: Final = 1_000
 
 
 class _Update(NamedTuple):
@@ -113,30 +112,34 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     state = track_lateness(state, observation.received_ns, is_tick=is_tick)
     if state.now_ns < last_ns:  # the clock was set back, which changes every age
         state = replace(state, outdated=Outdated.VERDICT)
+
     if is_tick:
-        state, missed = _fold_missed_tick(state, last_ns, observation)
-        state, found = _fold_tick(state, observation)
-        return compare_with_last_run(state, missed + found, observation)
+        state, missed_events = _fold_missed_tick(state, last_ns, observation)
+        state, tick_events = _fold_tick(state, observation)
+        return compare_with_last_run(state, missed_events + tick_events, observation)
+
     try:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
     except DECODE_ERRORS:
         return state, ()
     if change is not None and change.phase is Phase.CLOSED and state.has_hindsight:
         return view.end_hindsight(state), ()
+
     state = _with_room_for(state, observation.observer)
     before = _observer(state, observation.observer, "" if change is None else change.source)
 
     reading = _read(state, before, observation)
     reading = limit_reading(before.report, reading)
-    state, before, reading, doubts = check_cluster(state, before, reading, observation)
+    state, before, reading, identity_events = check_cluster(state, before, reading, observation)
     update = _count(state, before, reading, change, observation)
     update, rises = _find_rises(update)
     state, gap_events = _find_gaps(update)
     inferred = _infer_events(update)
     received, completed, missing = _deduplicate(update)
-    state, view_events = compare_with_last_run(*_update_view(state, update), observation)
+    state, view_events = _update_view(state, update)
+    state, later_events = compare_with_last_run(state, view_events, observation)
 
-    events = [*doubts, *received, *gap_events, *inferred, *rises, *completed, *view_events]
+    events = [*identity_events, *received, *gap_events, *inferred, *rises, *completed, *later_events]
     return _remember(state, _timed(state, events), before.name, missing)
 
 
@@ -144,12 +147,12 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
 
 
 def _read(state: ClusterState, observer: ObserverState, observation: Observation) -> Reading[Any]:
-    others = [
+    other_memories = [
         other.memory
         for other in state.observers.values()
         if other.source == observer.source and other.name != observer.name
     ]
-    return READERS[observer.source].read(observer.memory, observer.report, observation, others)
+    return READERS[observer.source].read(observer.memory, observer.report, observation, other_memories)
 
 
 def _count(
@@ -161,16 +164,19 @@ def _count(
 ) -> _Update:
     """Apply the reading to its observer, and count it there."""
     after = apply_reading(before, reading, observation)
-    if before.report.status is not None and after.node not in (None, before.node) and after.capabilities.has_topics:
+    is_other_node = before.report.status is not None and after.node not in (None, before.node)
+    if is_other_node and after.capabilities.has_topics:
         after = replace(after, is_balanced=True, commit_sample=None, interval_means={}, latency_levels={})
     after = sample_reported(before, after, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
+
     update = _Update(state, before, after, reading, change, observation)
-    if update.message is not None and type(body := update.message.body) is ServerError and not body.node_stopped:
+    body = None if update.message is None else update.message.body
+    if type(body) is ServerError and not body.node_stopped:
         # The state keeps the message as evidence, and goes into every checkpoint.
-        kept = observation if len(observation.text) <= _MAX_ERROR_LENGTH else replace(observation, text="")
-        error = Sourced(one_line(message_summary(body)), kept)
+        evidence = observation if len(observation.text) <= _MAX_ERROR_LENGTH else replace(observation, text="")
+        error = Sourced(one_line(message_summary(body)), evidence)
         return update._replace(after=replace(after, error=error))
     return update
 
@@ -188,12 +194,14 @@ def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
     events = [] if change is None else _connection_events(state, before, change, observation)
     if after.is_late and not before.is_late:
         events.append(slow_link_event(after, _node_of(state, after), observation))
-    gaps, ended = gaps_after(state, before, after, reading, observation)
-    events += [gap_event(gap, _node_of(state, after), observation) for gap in ended]
+
+    gaps, ended_gaps = gaps_after(state, before, after, reading, observation)
+    events += [gap_event(gap, _node_of(state, after), observation) for gap in ended_gaps]
     state = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
+
     if reading.topics is not None:
-        state, switched = after_subscribe(state, reading.topics, observation)
-        events += switched
+        state, subscription_events = after_subscribe(state, reading.topics, observation)
+        events += subscription_events
     return state, events
 
 
@@ -208,8 +216,10 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
     """Return the event of the message, the earlier events that a status completes, and what the message left out."""
     state, before, after, _reading, _change, observation = update
     completed = list(complete_pushes(state, after, observation)) if update.has_new_status else []
-    if (message := update.message) is None:
+    message = update.message
+    if message is None:
         return [], completed, ""
+
     body, missing = fill_push(state, before, message.body)
     node = body.peer_id if type(body) is PeerChange else _node_of(state, after)
     event_type = "malformed" if type(body) is Malformed else message.type
@@ -220,13 +230,13 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
 def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
     """Update the view, if the observation may have changed it. `state` already has the new observer."""
     old, before, after, reading, _change, observation = update
-    events: list[Event] = []
     if not state.has_peer_reports and after.report.reports_on_peers:
         state = replace(state, has_peer_reports=True)
     if update.has_new_status:
         state = _identify_members(state, after.report)
     if update.message is not None and type(update.message.body) is PeerChange:
         state = after_peer_change(state, update.message.body, observation)
+
     is_due = (
         state.members is not old.members
         or before.connection.phase is not after.connection.phase
@@ -236,11 +246,14 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         or (before.connection.is_catching_up and not after.connection.is_catching_up)
     )
     state = replace(state, outdated=Outdated.VERDICT) if is_due else standing.after_message(state, before, after)
+
+    events: list[Event] = []
     if after.report is not before.report:
         state, events = view.after_report(state, before, after, observation)
     if is_due:
-        state, found = view.update_view(state, observation)
-        events += found
+        state, view_events = view.update_view(state, observation)
+        events += view_events
+
     if state.members is not old.members:
         state = _end_gaps(state, frozenset(old.members.keys() - state.members.keys()))
     return state, events
@@ -264,58 +277,62 @@ def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
     """Forget the observer that was closed first, if there are too many. Changing member lists add them without end."""
     if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
         return state
-    closed = (observer for observer in state.observers.values() if observer.connection.phase is Phase.CLOSED)
-    oldest = min(closed, key=lambda observer: (observer.connection.since_ns or 0, observer.name), default=None)
-    return replace(
-        state, observers={name: observer for name, observer in state.observers.items() if observer is not oldest}
-    )
+
+    closed = (other for other in state.observers.values() if other.connection.phase is Phase.CLOSED)
+    oldest = min(closed, key=lambda other: (other.connection.since_ns or 0, other.name), default=None)
+    observers = {name: other for name, other in state.observers.items() if other is not oldest}
+    return replace(state, observers=observers)
 
 
-def _observer(state: ClusterState, name: str, announced: str) -> ObserverState:
+def _observer(state: ClusterState, name: str, announced_source: str) -> ObserverState:
     """Return the observer with this name; a new one if there is none, or if it announces another source."""
-    known = state.observers.get(name)
-    if announced in READERS:
-        source = announced
-    elif known is None:
+    observer = state.observers.get(name)
+    if announced_source in READERS:
+        source = announced_source
+    elif observer is None:
         source = HELIOS_SOURCE
     else:
-        source = known.source
-    if known is not None and known.memory is not None and source == known.source:
-        return known
+        source = observer.source
+
+    if observer is not None and observer.memory is not None and source == observer.source:
+        return observer
     reader = READERS[source]
     return replace(
-        known or ObserverState(name), source=source, capabilities=reader.capabilities, memory=reader.memory()
+        observer or ObserverState(name), source=source, capabilities=reader.capabilities, memory=reader.memory()
     )
 
 
 def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState:
     """Give the observers of members that have never responded their node, if `report` lists their address."""
-    unknown = [
+    nameless_observers = [
         observer
         for observer in state.observers.values()
         if observer.node is None and observer.capabilities.lists_servers and observer.other_cluster is None
     ]
-    if not unknown or report.members is None:
+    if not nameless_observers or report.members is None:
         return state
-    nodes = {member.address: member.id for member in report.members.value}
-    found = {
-        observer.name: replace(observer, report=replace(observer.report, node=nodes[observer.name]))
-        for observer in unknown
-        if observer.name in nodes
+
+    node_by_address = {member.address: member.id for member in report.members.value}
+    named_observers = {
+        observer.name: replace(observer, report=replace(observer.report, node=node_by_address[observer.name]))
+        for observer in nameless_observers
+        if observer.name in node_by_address
     }
-    return replace(state, observers={**state.observers, **found}) if found else state
+    return replace(state, observers={**state.observers, **named_observers}) if named_observers else state
 
 
 def _enter_phase(observer: ObserverState, change: ConnectionChange, observation: Observation) -> ObserverState:
     now_ns = observation.received_ns
     is_new_phase = change.phase is not observer.connection.phase
     was_connected = observer.connection.phase in CONNECTED
+
     if was_connected and change.phase not in CONNECTED:
         observer = close_connection(observer)
     if observer.is_balanced and change.phase is Phase.SYNCING:
         observer = replace(observer, report=MemberReport())  # only its first status says which node this is
     if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
         observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
+
     failure = observer.connection.failure
     lost_ns = observer.connection.lost_ns
     if change.phase in FAILED:
@@ -324,6 +341,8 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
     elif change.phase in RECEIVING:
         failure = Cause.NONE
         lost_ns = None
+
+    has_opened = is_new_phase and change.phase in RECEIVING
     connection = replace(
         observer.connection,
         connected_ns=observer.connection.connected_ns if was_connected else now_ns,
@@ -339,7 +358,7 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
         token_expires_at_ns=change.token_expires_at_ns,
         login_path=change.login_path or observer.connection.login_path,
         since_ns=now_ns if is_new_phase else observer.connection.since_ns,
-        opened_ns=now_ns if is_new_phase and change.phase in RECEIVING else observer.connection.opened_ns,
+        opened_ns=now_ns if has_opened else observer.connection.opened_ns,
     )
     return replace(observer, connection=connection)
 
@@ -351,22 +370,23 @@ def _connection_events(
     is_same = (change.phase, change.cause, change.attempt) == (old.phase, old.cause, old.attempt)
     if is_same or not before.capabilities.has_connection:
         return []
-    types = []
+
+    event_types = []
     if change.phase in FAILED and old.phase in CONNECTED:
-        types.append("connection_lost")
+        event_types.append("connection_lost")
     elif change.phase in FAILED and not old.attempt and is_failure_a_gap(state, before):
-        types.append("connection_failed")
-    is_rejected = change.phase is Phase.REJECTED or (
-        change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE
-    )
+        event_types.append("connection_failed")
+    is_rejected_while_live = change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE
+    is_rejected = change.phase is Phase.REJECTED or is_rejected_while_live
     if is_rejected and change.diagnosis is not Diagnosis.LOGIN_REQUIRED:  # that was only our attempt without a login
-        types.append("connection_rejected")
+        event_types.append("connection_rejected")
+
     body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
     at_ns = observation.received_ns
     node = _node_of(state, before)
     return [
         Event(type=name, at_ns=at_ns, timestamp="", observer=before.name, node=node, body=body, observation=observation)
-        for name in types or ["connection"]
+        for name in event_types or ["connection"]
     ]
 
 
@@ -376,21 +396,25 @@ def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:
     return replace(state, gaps=end_gaps_of_removed(state.gaps, state.now_ns, names)) if names else state
 
 
-def _remember(state: ClusterState, events: list[Event], observer: str, missing: str) -> FoldResult:
+def _remember(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> FoldResult:
     """Remember events that another report may complete, and count what was inferred from this observer's reports."""
     state = remember_events(state, events, missing)
-    inferred = confirmed = 0
+
+    inferred = 0
+    confirmed = 0
     for event in events:
         if event.completes is not None:
-            confirmed += event.completes.is_derived
-        elif event.evidence:
-            inferred += event.body.__class__ in PUSHED
+            if event.completes.is_derived:
+                confirmed += 1
+        elif event.evidence and type(event.body) in PUSHED:
+            inferred += 1
+
     if inferred or confirmed:
-        known = state.observers[observer]
-        counters = known.traffic.counters
+        observer = state.observers[observer_name]
+        counters = observer.traffic.counters
         counters = replace(counters, inferred=counters.inferred + inferred, confirmed=counters.confirmed + confirmed)
-        known = replace(known, traffic=replace(known.traffic, counters=counters))
-        state = replace(state, observers={**state.observers, observer: known})
+        observer = replace(observer, traffic=replace(observer.traffic, counters=counters))
+        state = replace(state, observers={**state.observers, observer_name: observer})
     return state, tuple(events)
 
 
@@ -398,39 +422,42 @@ def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observatio
     """Judge the reports that arrived before a sleep as of `last_ns`. With late timers, no tick finds them valid."""
     if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
         return state, ()
-    judged, events = view.update_view(replace(state, now_ns=last_ns), observation)
-    return replace(judged, now_ns=state.now_ns), tuple(events)
+    judged_state, events = view.update_view(replace(state, now_ns=last_ns), observation)
+    return replace(judged_state, now_ns=state.now_ns), tuple(events)
 
 
 def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     """Apply a tick: update rates, detect timeouts, and compute the view."""
     now_ns = observation.received_ns
-    changed: dict[str, ObserverState] = {}
-    suspended = None if state.has_hindsight else inferred_events.monitor_suspended(state, observation)
-    events = [event for event in (inferred_events.clock_changed(observation), suspended) if event is not None]
+    suspension = None if state.has_hindsight else inferred_events.monitor_suspended(state, observation)
+    events = [event for event in (inferred_events.clock_changed(observation), suspension) if event is not None]
+
+    changed_observers: dict[str, ObserverState] = {}
     for name, before in state.observers.items():
-        after, ended = end_unreported_rises(apply_tick(before, now_ns), observation)
-        events += ended
+        after, ended_rises = end_unreported_rises(apply_tick(before, now_ns), observation)
+        events += ended_rises
         if after is before:
             continue
-        changed[name] = after
+        changed_observers[name] = after
         if after.freshness.is_stale is before.freshness.is_stale:
             continue
-        # While this machine was suspended, no status could arrive. Another server may still report the same node.
-        event = None if suspended is not None else inferred_events.status_timeout(after, observation)
-        has_other_source = any(
-            other.node == after.node and not changed.get(other_name, other).freshness.is_stale
-            for other_name, other in state.observers.items()
-            if other_name != name
-        )
+
+        if suspension is not None:
+            continue  # while this machine was suspended, no status could arrive
+
+        event = inferred_events.status_timeout(after, observation)
+        # Another server may still report the same node.
+        others = (other for other in state.observers.values() if other.node == after.node and other.name != name)
+        has_other_source = any(not changed_observers.get(other.name, other).freshness.is_stale for other in others)
         if event is not None and after.node in state.members and not has_other_source:
             events.append(event)
-            changed[name] = replace(after, freshness=replace(after.freshness, is_silent=True))
-    stepped = replace(state, last_tick=observation)
-    if changed:
-        stepped = replace(stepped, observers={**state.observers, **changed})
-    stepped, found = view.update_view(stepped, observation)
-    return stepped, (*events, *_timed(stepped, found))
+            changed_observers[name] = replace(after, freshness=replace(after.freshness, is_silent=True))
+
+    state = replace(state, last_tick=observation)
+    if changed_observers:
+        state = replace(state, observers={**state.observers, **changed_observers})
+    state, view_events = view.update_view(state, observation)
+    return state, (*events, *_timed(state, view_events))
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

@@ -96,14 +96,14 @@ def _tried(state: ClusterState) -> ClusterState:
     """Return the state if the fold can continue from it. It may be shown before any observation follows."""
     # Only the front ends depend on these two promises of `state.py`, so the fold would not notice.
     has_topics = all(list(observer.traffic.topics) == list(Topic) for observer in state.observers.values())
-    tables: list[Mapping[str, Any]] = [
-        state.members,
-        state.nodes,
-        *(() if state.health == ClusterHealth() else (state.health.members,)),
-    ]
+    tables: list[Mapping[str, Any]] = [state.members, state.nodes]
+    if state.health != ClusterHealth():
+        tables.append(state.health.members)
     entries = {(name, name) for name in state.members}
-    if not (has_topics and all({(name, entry.id) for name, entry in table.items()} == entries for table in tables)):
+    has_members = all({(name, entry.id) for name, entry in table.items()} == entries for table in tables)
+    if not (has_topics and has_members):
         raise CheckpointError("the topics or the members are incomplete")
+
     fold(state, tick(state.now_ns))
     return state
 
@@ -118,40 +118,42 @@ def restore_foreign(stored: bytes) -> ClusterState:
         CheckpointError: The bytes cannot be decoded, or name an unknown source.
     """
     try:
-        read = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES), type=_AnyState)
-        found = dict.fromkeys(
+        foreign = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES), type=_AnyState)
+        distinct = dict.fromkeys(
             observation
-            for observation in _observations_in(read.observers)
-            if 0 <= observation.received_ns <= read.now_ns
+            for observation in _observations_in(foreign.observers)
+            if 0 <= observation.received_ns <= foreign.now_ns
         )
     except (zlib.error, *DECODE_ERRORS) as error:
         raise CheckpointError(str(error)) from None
-    observations = sorted(found, key=lambda observation: observation.received_ns)[-_MAX_OBSERVATIONS:]
+    observations = sorted(distinct, key=lambda observation: observation.received_ns)[-_MAX_OBSERVATIONS:]
+
     state = ClusterState()
     for observation in observations:
         name = observation.observer
         if name not in state.observers:
-            source = read.observers.get(name, {}).get("source", "")
+            source = foreign.observers.get(name, {}).get("source", "")
             expected = HELIOS_SOURCE if source == "" else source
             change = ConnectionChange(Phase.IDLE, source=str(source))
             state, _events = fold(state, connection_observation(name, 0, observation.received_ns, change))
             if name not in state.observers or state.observers[name].source != expected:
                 raise CheckpointError(f"unknown source: {source!r}")
         state, _events = fold(state, observation)
+
     # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.
-    observers = {
-        name: observer
-        if observer.freshness.steady_ns is None
-        else replace(observer, freshness=replace(observer.freshness, steady_ns=observer.freshness.last_status_ns))
-        for name, observer in state.observers.items()
-    }
-    return ClusterState(now_ns=read.now_ns, observers=observers, members=state.members, nodes=state.nodes)
+    observers = dict(state.observers)
+    for name, observer in state.observers.items():
+        freshness = observer.freshness
+        if freshness.steady_ns is not None:
+            observers[name] = replace(observer, freshness=replace(freshness, steady_ns=freshness.last_status_ns))
+    return ClusterState(now_ns=foreign.now_ns, observers=observers, members=state.members, nodes=state.nodes)
 
 
 def _observations_in(value: object) -> Iterator[Observation]:
     if isinstance(value, dict) and {"observer", "received_ns", "kind"} <= value.keys():
         with suppress(msgspec.ValidationError):  # a kind that only a later version knows
             yield msgspec.convert(value, Observation)
-        return
-    for item in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
-        yield from _observations_in(item)
+    elif isinstance(value, dict | list):
+        items = value.values() if isinstance(value, dict) else value
+        for item in items:
+            yield from _observations_in(item)

@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS, EpochNs
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
 _FIRST_STATUS_NS: Final = 4 * NS
-"""By then, a request has timed out."""
+"""How long the first status of a member is awaited. By then, a request has timed out."""
 _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
@@ -60,26 +60,36 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         if facts.evidence.capabilities.has_hindsight:
             return _without_logged_problem(facts)
         summary = _without_problem(facts, tolerance)
-        return summary._replace(detail=f"{summary.detail} {tunnel_doubt(facts.state.observers.values())}".rstrip())
+        doubt = tunnel_doubt(facts.state.observers.values())
+        return summary._replace(detail=f"{summary.detail} {doubt}".rstrip())
+
     first, *others = problems
+    rule = RULES[first.cause]
     causes = [f"{finding.headline}." for finding in others if _adds_to(finding, first)][:_MAX_CAUSES]
     if first.level is Health.CRITICAL:
-        is_redundant = RULES[first.cause].scope is Scope.EFFECT or RULES[first.cause].mentions_writes
-        is_redundant = is_redundant or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
-        texts = [first.text] if is_redundant else [first.text, facts.writes.text]
+        is_about_writes = rule.scope is Scope.EFFECT or rule.mentions_writes
+        texts = [first.text]
+        if not is_about_writes and facts.writes.writes not in (Writes.WORKING, Writes.IDLE):
+            texts.append(facts.writes.text)
         return Summary(first.level, first.headline, " ".join([*causes, *texts]))
-    writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
+
+    writes = first.text if rule.scope is Scope.EFFECT else _writes_text(facts, tolerance)
     news = _news_of_silence(facts, first) if first.cause == "silent" else ()
     return Summary(first.level, first.headline, " ".join([*news, *causes, writes]))
 
 
 def _news_of_silence(facts: Facts, silent: Finding) -> Iterator[str]:
-    """Yield that the gateways of nodes that are not responding answer, and who leads in their place."""
-    if all((silence := facts.members[node].silence) and silence.error for node in silent.nodes):
-        yield "Their gateways answer." if silent.nodes[1:] else "Its gateway answers."
+    """Yield sentences about nodes that do not respond: that their gateways answer, and who leads in their place."""
+    silences = (facts.members[node].silence for node in silent.nodes)
+    if all(silence is not None and silence.error for silence in silences):
+        yield "Their gateways answer." if len(silent.nodes) > 1 else "Its gateway answers."
+
     leader = facts.leadership.leader
     former = next((span for span in reversed(facts.state.leaderships) if span.leader != leader), None)
-    if leader and former and former.leader in silent.nodes and (former.until_ns or 0) >= (silent.since_ns or 0):
+    if not leader or former is None:
+        return
+    led_until_silence = (former.until_ns or 0) >= (silent.since_ns or 0)
+    if former.leader in silent.nodes and led_until_silence:
         yield f"{leader} took over."
 
 
@@ -99,19 +109,20 @@ def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
 
 def sum_up_connections(state: ClusterState) -> ClusterHealth:
     """Return the unknown health shown before any member is known. Its detail says why the connections fail."""
-    names: dict[str, list[str]] = {}
+    names_by_text: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
     for observer in sorted(state.observers.values(), key=lambda observer: observer.connection.phase is not Phase.LIVE):
         connection = observer.connection
-        is_live = observer.connection.phase is Phase.LIVE
+        is_live = connection.phase is Phase.LIVE
         if observer.is_down or connection.phase is Phase.REJECTED:
             cause = Cause.STATUS_TIMED_OUT if is_live else connection.cause
             detail = connection.detail.removeprefix(f"{observer.name}: ")
             failure = str(explain(cause, detail, observer.server, connection.diagnosis))
             advice = adviser_of([observer]).missing_status(observer.report) if is_live else ""
-            proved = " ".join(condition.text for condition in observer.report.conditions)
-            names.setdefault(proved or advice or failure, []).append(observer.name)
-    sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
+            proof = " ".join(condition.text for condition in observer.report.conditions)
+            names_by_text.setdefault(proof or advice or failure, []).append(observer.name)
+
+    sentences = [f"{members_text(names)}: {text}" for text, names in names_by_text.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
 
 
@@ -126,9 +137,14 @@ def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | 
 
 def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
     """Return whether the headline names every fault of an incident."""
-    named = {(first.cause, node) for first in health.findings[:1] for node in ("", *first.nodes)}
-    named |= {("silent", node) for cause, node in named if cause == "silent_quorum"}
-    return health.level is not Health.HEALTHY and all((fault.cause, fault.node) in named for fault in incident.faults)
+    if health.level is Health.HEALTHY:
+        return False
+    if not health.findings:
+        return not incident.faults
+
+    first = health.findings[0]
+    causes = {"silent_quorum", "silent"} if first.cause == "silent_quorum" else {first.cause}
+    return all(fault.cause in causes and fault.node in ("", *first.nodes) for fault in incident.faults)
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | None:
@@ -139,12 +155,16 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
     """
     if health.is_partial:
         return None  # the member may have had its role for much longer than the monitor has watched
-    named = {finding.cause for finding in health.findings[:1] if finding.level is not Health.HEALTHY}
-    lasting = [fault for incident in state.open_incidents for fault in incident.faults if fault.until_ns is None]
-    if named & {"silent", "silent_quorum"}:
+    if not health.findings or health.findings[0].level is Health.HEALTHY:
+        return health.since_ns
+
+    cause = health.findings[0].cause
+    faults = (fault for incident in state.open_incidents for fault in incident.faults)
+    lasting = [fault for fault in faults if fault.until_ns is None]
+    if cause in {"silent", "silent_quorum"}:
         # Both headlines are about the same nodes, so the timer goes on when one follows the other.
         return max((fault.since_ns for fault in lasting if fault.cause == "silent"), default=health.since_ns)
-    return min((fault.since_ns for fault in lasting if fault.cause in named), default=health.since_ns)
+    return min((fault.since_ns for fault in lasting if fault.cause == cause), default=health.since_ns)
 
 
 def unresolved_alarm(state: ClusterState) -> Incident | None:
@@ -160,22 +180,26 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
     text = facts.writes.text
     if facts.writes.writes is Writes.UNKNOWN:
         return "An election is in progress." if facts.leadership.exists is False else text
+
     if any(member.reachability is Reachability.PARTITIONED for member in facts.members.values()):
         side = [node for node, member in facts.members.items() if member.reachability is Reachability.REACHABLE]
         has_quorum = len(facts.evidence.voters.intersection(side)) >= facts.evidence.quorum
         if facts.writes.writes is Writes.WORKING and has_quorum:
             text = f"Writes work on {members_text(side)}."
+
     if tolerance is None:
         return text
     if facts.writes.writes is Writes.IDLE:
-        return f"{text} The cluster tolerates {plural(tolerance, 'failure') if tolerance else 'no failure'}."
+        failures = plural(tolerance, "failure") if tolerance else "no failure"
+        return f"{text} The cluster tolerates {failures}."
     if tolerance:
         return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
     if facts.evidence.is_half_enough:
         return text  # they would go on after one more failure, but unsafely
     if any(member.is_lost for member in facts.members.values()):
         return f"{text} One more failure stops them."
-    return f"{text.removesuffix('.')}, {'and' if facts.writes.writes is Writes.SLOW else 'but'} any failure stops them."
+    conjunction = "and" if facts.writes.writes is Writes.SLOW else "but"
+    return f"{text.removesuffix('.')}, {conjunction} any failure stops them."
 
 
 def _may_go_on(incident: Incident, facts: Facts) -> bool:
@@ -193,9 +217,12 @@ def _without_logged_problem(facts: Facts) -> Summary:
     if leader is None:
         text = "An election is in progress." if facts.leadership.exists is False else "The logs show no leader."
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
-    missing = [node for node in facts.members if node not in evidence.valid]
-    unknown = [f"There is no log of {members_text(missing)} for this time."] if missing else []
-    return Summary(Health.UNKNOWN, "No fault logged", " ".join([f"{leader} is leader.", *unknown, facts.writes.text]))
+
+    detail = f"{leader} is leader."
+    nodes_without_log = [node for node in facts.members if node not in evidence.valid]
+    if nodes_without_log:
+        detail += f" There is no log of {members_text(nodes_without_log)} for this time."
+    return Summary(Health.UNKNOWN, "No fault logged", f"{detail} {facts.writes.text}")
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:
@@ -203,15 +230,18 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     observer = evidence.observers.get(node)
     if observer is None or not observer.capabilities.is_own_process:
         return ""
+
     if observer.connection.cause is Cause.NO_RESPONSE:
         text = f"{node} does not respond to Helios Desktop."
         return text if observer.is_tunnel_in_doubt else f"{text} It may be starting, or at its limit of open files."
+
     last_ns = observer.freshness.last_status_ns
     if observer.connection.phase is Phase.LIVE and last_ns is not None and node not in evidence.valid:
         return f"{node} has not responded for {age_text(evidence.now_ns - last_ns)}."
-    is_first = observer.connection.phase is Phase.CONNECTING and not observer.connection.epoch
-    is_due = is_first and evidence.now_ns - (observer.connection.since_ns or 0) < _FIRST_STATUS_NS
-    return f"Waiting for the first status of {node}." if is_due else ""
+
+    is_first_attempt = observer.connection.phase is Phase.CONNECTING and not observer.connection.epoch
+    is_awaited = is_first_attempt and evidence.now_ns - (observer.connection.since_ns or 0) < _FIRST_STATUS_NS
+    return f"Waiting for the first status of {node}." if is_awaited else ""
 
 
 def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
@@ -219,6 +249,7 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
     state = facts.state
     evidence = facts.evidence
     leadership = facts.leadership
+
     if any(not loss.value.node and not loss.value.is_confirmed for loss in state.data_losses):
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Summary(Health.UNKNOWN, "Data may be lost", text)
@@ -228,24 +259,29 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
     if not leadership.exists:
         return _without_leader(facts)
+
     leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
-    unknown = [
+    unknown_members = [
         member
         for node, member in facts.members.items()
         if member.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
     ]
-    if not unknown and (doubt := max((_doubt_about_clients(evidence, node) for node in facts.members), default="")):
-        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}")
-    unseen = next((incident for incident in state.open_incidents if _may_go_on(incident, facts)), None)
-    if not unknown and unseen is not None:
-        return Summary(Health.UNKNOWN, "Unknown", f"{leader} It is unknown whether this is over: {unseen.sentence}")
-    if not unknown and facts.writes.writes is not Writes.UNKNOWN and not evidence.is_partial:
-        return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}")
-    if not unknown and not evidence.is_partial:
-        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {facts.writes.text}")
+    if not unknown_members:
+        doubt = max((_doubt_about_clients(evidence, node) for node in facts.members), default="")
+        if doubt:
+            return Summary(Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}")
+        for incident in state.open_incidents:
+            if _may_go_on(incident, facts):
+                text = f"It is unknown whether this is over: {incident.sentence}"
+                return Summary(Health.UNKNOWN, "Unknown", f"{leader} {text}")
+        if not evidence.is_partial:
+            if facts.writes.writes is Writes.UNKNOWN:
+                return Summary(Health.UNKNOWN, "Unknown", f"{leader} {facts.writes.text}")
+            return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}")
+
     headline = "There is a leader" if leadership.leader is None else f"{leadership.leader} is leader"
     sentences = [
-        _unknown_members_text(unknown, evidence, leadership.term),
+        _unknown_members_text(unknown_members, evidence, leadership.term),
         facts.writes.text,
         _PARTIAL_LIST if evidence.is_partial else "",
     ]
@@ -255,13 +291,18 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
 
 def _without_leader(facts: Facts) -> Summary:
     """A single gateway shows the role of its node, even if that does not name the leader."""
-    (node, observer), *_others = facts.evidence.valid.items()
-    text = "An election is in progress." if facts.leadership.exists is False else "No leader is known."
+    node, observer = next(iter(facts.evidence.valid.items()))
+    named_leader = facts.evidence.leader_of(node)
     if facts.writes.writes in (Writes.WORKING, Writes.SLOW):
         text = "The reports do not name the leader."  # only a leader can have committed these writes
-    elif facts.leadership.exists is None and (named := facts.evidence.leader_of(node)):
-        text = f"{node} names {named} as leader, but no commit confirms that."
+    elif facts.leadership.exists is False:
+        text = "An election is in progress."
+    elif named_leader:
+        text = f"{node} names {named_leader} as leader, but no commit confirms that."
+    else:
+        text = "No leader is known."
     detail = f"{text} {facts.writes.text}"
+
     if len(facts.evidence.observers) > 1 or facts.members[node].role is not Role.FOLLOWER:
         return Summary(Health.UNKNOWN, "Unknown", detail)
     headline = _in_term(f"{node} is follower", observer.report.present_term)
@@ -272,17 +313,24 @@ def _in_term(text: str, term: int | None) -> str:
     return text if term is None else f"{text} in term {term}"
 
 
-def _unknown_members_text(unknown: Sequence[MemberHealth], evidence: Evidence, term: int | None) -> str:
-    nodes = [member.id for member in unknown]
+def _unknown_members_text(members: Sequence[MemberHealth], evidence: Evidence, term: int | None) -> str:
+    nodes = [member.id for member in members]
     if not nodes:
         return ""
     if all(map(evidence.is_connecting, nodes)):
         return f"Connecting to {members_text(nodes)}."
-    if len(unknown) == 1 and unknown[0].reason is not None and nodes[0] in evidence.observers:
-        return unknown[0].reason.text
-    # It is only unknown whether the leader gets their responses.
+    if len(members) == 1 and members[0].reason is not None and nodes[0] in evidence.observers:
+        return members[0].reason.text
+
+    # Of a follower in the leader's term, it is only unknown whether the leader gets its responses.
     in_term = {node for node, observer in evidence.valid.items() if term in (None, observer.report.present_term)}
-    followers = [member.id for member in unknown if member.role is Role.FOLLOWER and member.id in in_term]
+    followers = [member.id for member in members if member.role is Role.FOLLOWER and member.id in in_term]
     others = [node for node in nodes if node not in followers]
-    sentences = [f"{members_text(followers)} {'follows' if len(followers) == 1 else 'follow'} it."] if followers else []
-    return " ".join([*sentences, f"The state of {members_text(others)} is unknown."] if others else sentences)
+
+    sentences = []
+    if followers:
+        verb = "follows" if len(followers) == 1 else "follow"
+        sentences.append(f"{members_text(followers)} {verb} it.")
+    if others:
+        sentences.append(f"The state of {members_text(others)} is unknown.")
+    return " ".join(sentences)

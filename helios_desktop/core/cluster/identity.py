@@ -20,7 +20,7 @@ from helios_desktop.core.model.report import MemberReport, Sourced
 from helios_desktop.core.sources.reader import Reading
 
 _SIMULATED: Final = "simulated\t"
-"""Comes before the name of a simulated member. A real name has no control characters."""
+"""The prefix of a simulated member's name. A real name has no control characters."""
 
 
 class Checked(NamedTuple):
@@ -47,11 +47,13 @@ def check_cluster(
         simulated = {name: _blank(other) for name, other in state.observers.items() if other.is_simulated}
         state = _forget_cluster(state, simulated)
         before = _blank(before)
+
     checked = Checked(state, before, reading)
     if reading.report.cluster_id:
         checked = _by_cluster_id(checked, observation)
     elif reading.frame is not None and reading.report.status is not before.report.status:
         checked = _by_members(checked, observation, is_simulated=reading.frame.simulated)
+
     if checked.observer.other_cluster is None:
         return checked
     report = MemberReport() if before.other_cluster is None else before.report
@@ -61,57 +63,55 @@ def check_cluster(
 def _by_cluster_id(checked: Checked, observation: Observation) -> Checked:
     """The cluster is the one that has responded first, since the monitor connects to all its members by itself."""
     state, before, reading, _events = checked
-    others = {
-        observer.report.cluster_id
-        for observer in state.observers.values()
-        if observer.name != before.name and observer.report.cluster_id
-        if not observer.freshness.is_stale
-        or (observer.report.status is None and observer.connection.phase in CONNECTED)
-    }
-    is_ours = not others or reading.report.cluster_id in others
-    other = None if is_ours else before.other_cluster or Sourced(reading.report.cluster_id, observation)
-    return checked._replace(observer=_with_other_cluster(before, other))
+    cluster_ids = set()
+    for observer in state.observers.values():
+        if observer.name == before.name or not observer.report.cluster_id:
+            continue
+        awaits_first_status = observer.report.status is None and observer.connection.phase in CONNECTED
+        if awaits_first_status or not observer.freshness.is_stale:
+            cluster_ids.add(observer.report.cluster_id)
+
+    if not cluster_ids or reading.report.cluster_id in cluster_ids:
+        other_cluster = None
+    else:
+        other_cluster = before.other_cluster or Sourced(reading.report.cluster_id, observation)
+    return checked._replace(observer=_with_other_cluster(before, other_cluster))
 
 
 def _by_members(checked: Checked, observation: Observation, *, is_simulated: bool) -> Checked:
     state, before, reading, events = checked
     if is_simulated and not before.is_simulated and _was_real(state):
         state = replace(state, mixes_simulation=True)
-        events = (
-            inferred(
-                event_type="simulation_began",
-                node="",
-                body=OtherCluster(is_simulated=True),
-                observation=observation,
-                before=None,
-            ),
-        )
-    listed = _listed(reading.report, is_simulated=is_simulated)
-    ours = _our_lists(state)
-    known = frozenset[str]().union(*ours.values())
-    if not listed and reading.report.node not in state.members:
+        body = OtherCluster(is_simulated=True)
+        events = (inferred("simulation_began", "", body, observation, before=None),)
+
+    its_members = _listed(reading.report, is_simulated=is_simulated)
+    our_lists = _our_lists(state)
+    our_members = frozenset[str]().union(*our_lists.values())
+    if not its_members and reading.report.node not in state.members:
         return Checked(state, before, reading, events)  # a missing list proves nothing
-    if not (listed and known and known.isdisjoint(listed)):
+    if not its_members or not our_members or its_members & our_members:
         return Checked(state, _with_other_cluster(before, None), reading, events)
-    was_ours = ours.pop(before.name, None) is not None
-    group = {
+
+    # The gateway lists none of our members. The group with more gateways, or else with more members, is the cluster.
+    was_ours = our_lists.pop(before.name, None) is not None
+    its_group = {
         name: replace(observer, other_cluster=None, report=MemberReport(members=reading.report.members))
         for name, observer in state.observers.items()
-        if observer.other_cluster and name != before.name and listed & {*observer.other_cluster.value.splitlines()}
+        if name != before.name and observer.other_cluster
+        if not its_members.isdisjoint(observer.other_cluster.value.splitlines())
     }
-    if ours and (len(group) + 1, len(listed)) <= (len(ours), len(known)):
-        other = Sourced("\n".join(sorted(listed)), observation)
+    if our_lists and (len(its_group) + 1, len(its_members)) <= (len(our_lists), len(our_members)):
+        other = Sourced("\n".join(sorted(its_members)), observation)
         is_same = before.other_cluster is not None and before.other_cluster.value == other.value
         return Checked(state, before if is_same else _with_other_cluster(before, other), reading, events)
+
     # In the first seconds, the order of the responses is chance. `continuation.py` compares with the last run.
-    if not is_simulated and (was_ours or any(has_waited(state, other) for other in state.observers.values())):
+    is_news = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
+    if is_news and not is_simulated:
         members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
-        events = (
-            inferred(
-                event_type="unknown_members", node="", body=OtherCluster(members), observation=observation, before=None
-            ),
-        )
-    return _switch_cluster(Checked(state, before, reading, events), ours, group, observation)
+        events = (inferred("unknown_members", "", OtherCluster(members), observation, before=None),)
+    return _switch_cluster(Checked(state, before, reading, events), our_lists, its_group, observation)
 
 
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
@@ -119,12 +119,14 @@ def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
 
     A gateway that is down still counts, or a stray one would take the place of a cluster in an outage.
     """
-    return {
-        name: names
-        for name, observer in state.observers.items()
-        if observer.node in {None, *state.members} and observer.connection.phase is not Phase.CLOSED
-        if (names := _listed(observer.report, is_simulated=observer.is_simulated))
-    }
+    member_lists = {}
+    for name, observer in state.observers.items():
+        can_be_member = observer.node is None or observer.node in state.members
+        if not can_be_member or observer.connection.phase is Phase.CLOSED:
+            continue
+        if members := _listed(observer.report, is_simulated=observer.is_simulated):
+            member_lists[name] = members
+    return member_lists
 
 
 def _switch_cluster(
@@ -133,9 +135,10 @@ def _switch_cluster(
     """Make the `new` gateways the cluster, and the `old` ones, given by their member lists, another one."""
     state, before, reading, events = checked
     changed = dict(new)
-    for name, names in old.items():
-        other = Sourced("\n".join(sorted(names)), observation)
+    for name, members in old.items():
+        other = Sourced("\n".join(sorted(members)), observation)
         changed[name] = replace(_blank(state.observers[name]), report=MemberReport(), other_cluster=other)
+
     # The report begins again, so that nothing of the other cluster is compared with the next status.
     blank = replace(_blank(before), report=MemberReport(), other_cluster=None)
     report = MemberReport(reading.report.node, members=reading.report.members)
@@ -144,15 +147,18 @@ def _switch_cluster(
 
 
 def _listed(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:
-    members = () if report.members is None or report.hides_members else report.members.value
-    return frozenset(_SIMULATED + member.id if is_simulated else member.id for member in members)
+    if report.members is None or report.hides_members:
+        return frozenset()
+    prefix = _SIMULATED if is_simulated else ""
+    return frozenset(prefix + member.id for member in report.members.value)
 
 
 def _was_real(state: ClusterState) -> bool:
-    """Return whether this run, or an earlier one of its journal, has seen a real cluster, and no row says more yet."""
+    """Return whether this run, or an earlier one of its journal, has seen a real cluster, and no simulation reports."""
     observers = state.observers.values()
-    is_real = state.last_seen is not None or any(other.report.status and not other.is_simulated for other in observers)
-    return is_real and not any(other.is_simulated for other in observers)
+    if any(observer.is_simulated for observer in observers):
+        return False
+    return state.last_seen is not None or any(observer.report.status for observer in observers)
 
 
 def _with_other_cluster(observer: ObserverState, other: Sourced[str] | None) -> ObserverState:

@@ -38,10 +38,11 @@ def fold_as_recorded(
     after, events = fold(state, observation)
     if stored is None:
         return after, events
-    reported = (event.body for event in stored if isinstance(event.body, Incident))
-    latest = {incident.key: incident for incident in (*state.open_incidents, *reported)}
-    still_open = tuple(incident for incident in latest.values() if not incident.is_closed)
-    return replace(after, open_incidents=still_open), stored
+
+    stored_incidents = (event.body for event in stored if isinstance(event.body, Incident))
+    latest_by_key = {incident.key: incident for incident in (*state.open_incidents, *stored_incidents)}
+    open_incidents = tuple(incident for incident in latest_by_key.values() if not incident.is_closed)
+    return replace(after, open_incidents=open_incidents), stored
 
 
 class ClusterProjection:
@@ -81,7 +82,8 @@ class ClusterProjection:
         after, events = fold_as_recorded(state, observation, stored)
         add_samples(self.series, state, after, observation)
         self.state = after
-        return RecordedObservation(observation, events, self.log.extend(events))
+        event_numbers = self.log.extend(events)
+        return RecordedObservation(observation, events, event_numbers)
 
 
 def blank_projection(now_ns: EpochNs, first_event: int = 0, max_events: int = DEFAULT_CAPACITY) -> ClusterProjection:

@@ -27,24 +27,28 @@ _FIGURES: Final = {"latency", "uptime", "started_ns", "metrics", "lacking_metric
 def is_calm(state: ClusterState, evidence: Evidence) -> bool:
     """Return whether the verdict that was just reached from `evidence` can stand: no trouble, and no timer running."""
     health = state.health
-    settled_ns = state.now_ns - ELECTION_NS
     has_aftermath = state.open_incidents or state.recent_findings or state.changes or state.data_losses
     if health.findings or has_aftermath or state.writes.slow_ns or health.leader is None:
         return False
+    if state.outages and not state.outages[-1].ended_ns:
+        return False
+    if health.level is not Health.HEALTHY and not health.is_partial:
+        return False
+
     is_long_idle = health.writes is Writes.IDLE and idle_ns(state) > MAX_GAP_NS + ELECTION_NS
+    are_writes_steady = health.writes is Writes.WORKING or (is_long_idle and state.writes.highest is not None)
+    settled_ns = state.now_ns - ELECTION_NS
     return (
-        (health.level is Health.HEALTHY or health.is_partial)
-        and (health.writes is Writes.WORKING or (is_long_idle and state.writes.highest is not None))
+        are_writes_steady
         and len(evidence.valid) == len(state.observers)
         and len(evidence.voters) == len(state.members)  # a learner is soon due for promotion
-        and all(outage.ended_ns for outage in state.outages[-1:])
         and all(spans[-1].since_ns < settled_ns for spans in state.role_spans.values())
         and all(contact.silent_ns < BLOCKED_NS for contact in evidence.contacts(health.leader).values())
     )
 
 
 def after_message(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
-    """Return the state with what a message has `outdated`, given its observer before and after it."""
+    """Return the state with `outdated` updated for a message, given its observer before and after it."""
     if state.outdated is Outdated.VERDICT:
         return state
     return replace(state, outdated=Outdated.FIGURES if _is_routine(state, before, after) else Outdated.VERDICT)
@@ -54,11 +58,13 @@ def _is_routine(state: ClusterState, before: ObserverState, after: ObserverState
     old = before.report
     new = after.report
     fields = zip(MemberReport.__struct_fields__, astuple(old), astuple(new), strict=True)
-    changed = {name for name, was, now in fields if was is not now and name not in _FIGURES and was != now}
+    changed_fields = {name for name, was, now in fields if was is not now and name not in _FIGURES and was != now}
     if old.members and new.members and old.members.value == new.members.value:
-        changed.discard("members")
-    is_same = not changed and _link(before) == _link(after)
-    return is_same and (new.status is old.status or _keeps_pace(state, new))
+        changed_fields.discard("members")
+
+    if changed_fields or _link(before) != _link(after):
+        return False
+    return new.status is old.status or _keeps_pace(state, new)
 
 
 def _link(observer: ObserverState) -> tuple[object, ...]:
@@ -72,29 +78,30 @@ def _keeps_pace(state: ClusterState, report: MemberReport) -> bool:
     commit_index = status.commit_index
     if not earlier or highest is None or commit_index is None:
         return False
+
     last = replace(earlier[-1], after_ns=status.after_ns, at_ns=status.at_ns)
     if state.health.writes is Writes.IDLE:
         return status == last and commit_index == highest.value and not (status.unapplied or status.uncommitted)
-    return (
-        status == replace(last, commit_index=commit_index, applied_index=status.applied_index)
-        and status.unapplied < MIN_BACKLOG
-        and commit_index - status.unapplied > max(other.commit_index or 0 for other in earlier)
-        and (commit_index > highest.value or status.at_ns - highest.at_ns < PAUSE_NS)
-    )
+    if status != replace(last, commit_index=commit_index, applied_index=status.applied_index):
+        return False
+
+    has_applied_more = commit_index - status.unapplied > max(other.commit_index or 0 for other in earlier)
+    is_cluster_committing = commit_index > highest.value or status.at_ns - highest.at_ns < PAUSE_NS
+    return status.unapplied < MIN_BACKLOG and has_applied_more and is_cluster_committing
 
 
 def stands(state: ClusterState) -> bool:
     """Return whether the last verdict still holds at `state.now_ns`."""
     if state.outdated is Outdated.VERDICT:
         return False
+
     wrote_ns = state.now_ns if state.health.writes is Writes.IDLE else state.writes.rises[-1].at_ns
-    return all(
-        0
-        <= state.now_ns - min(wrote_ns, observer.freshness.last_status_ns or 0)
-        <= observer.capabilities.status_period_ns + JITTER_NS
-        and not _have_contacts_just_expired(observer, state.now_ns)
-        for observer in state.observers.values()
-    )
+    for observer in state.observers.values():
+        age_ns = state.now_ns - min(wrote_ns, observer.freshness.last_status_ns or 0)
+        is_on_time = 0 <= age_ns <= observer.capabilities.status_period_ns + JITTER_NS
+        if not is_on_time or _have_contacts_just_expired(observer, state.now_ns):
+            return False
+    return True
 
 
 def _have_contacts_just_expired(observer: ObserverState, now_ns: int) -> bool:
@@ -105,10 +112,13 @@ def _have_contacts_just_expired(observer: ObserverState, now_ns: int) -> bool:
 def carry_forward(state: ClusterState) -> ClusterState:
     """Return a state whose verdict `stands` with the latest figures, evidence and idle time."""
     health = state.health
-    if health.writes is Writes.IDLE and (text := idle_text(state)) != health.writes_text:
-        health = replace(health, writes_text=text, detail=health.detail.replace(health.writes_text, text))
+    if health.writes is Writes.IDLE:
+        text = idle_text(state)
+        if text != health.writes_text:
+            health = replace(health, writes_text=text, detail=health.detail.replace(health.writes_text, text))
     if state.outdated is Outdated.NOTHING:
         return replace(state, health=health)
+
     evidence = Evidence(state)
     return replace(
         state,
@@ -124,10 +134,10 @@ def _with_latest_evidence(health: ClusterHealth, evidence: Evidence) -> ClusterH
 
     def renewed(reason: Reason) -> Reason:
         contact = contacts.get(reason.about)
-        own = evidence.valid.get(reason.about)
+        observer = evidence.valid.get(reason.about)
         if reason.evidence is None or (contact is not None and reason.evidence == contact.observation):
             return reason
-        return replace(reason, evidence=evidence.latest_report if own is None else own.report.last_report)
+        return replace(reason, evidence=evidence.latest_report if observer is None else observer.report.last_report)
 
     reasons = {reason.about: renewed(reason) for reason in health.reasons}
     members = {node: replace(member, reason=reasons.get(node)) for node, member in health.members.items()}

@@ -4,7 +4,7 @@ Each step reads only those before it: evidence, leadership, reachability, writes
 headline, and at a tick the incidents. All of them are skipped while the last verdict stands (`standing.py`).
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import Final
 
@@ -81,49 +81,36 @@ def after_report(
     """
     old = before.report
     new = after.report
-    members = state.members
+    old_members = state.members
     events: list[Event] = []
+
     for restart in _restarts(state, old, new):
         state = _with_restart(state, restart)
     has_status = new.status is not old.status and new.status is not None
     if has_status and not after.capabilities.has_hindsight:
         state, events = _check_for_data_loss(state, before, after, observation)
+
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)
-        state = state if state.members is members else replace(state, outdated=Outdated.VERDICT)
-        events += (
-            inferred(
-                event_type="peer_change",
-                node=change.peer_id,
-                body=change,
-                observation=observation,
-                before=old.last_report,
-            )
-            for change in changes
-        )
+        if state.members is not old_members:
+            state = replace(state, outdated=Outdated.VERDICT)
+        for change in changes:
+            events.append(inferred("peer_change", change.peer_id, change, observation, before=old.last_report))
     if has_status and new.node in state.members:
         state = replace(state, writes=track_progress(state.writes, after))
+
     term = new.present_term
     if term is not None and term > (state.term or 0):
         if state.term is not None:
-            events.append(
-                _after(
-                    inferred(
-                        event_type="term_change",
-                        node="",
-                        body=TermChange(state.term, term),
-                        observation=observation,
-                        before=old.last_report,
-                    ),
-                    before,
-                )
-            )
+            event = inferred("term_change", "", TermChange(state.term, term), observation, before=old.last_report)
+            events.append(_with_earliest_time(event, before))
         state = replace(state, term=term)
-    is_due = state.members is not members or _is_update_due(state, before, after, has_status=has_status)
+
+    is_due = state.members is not old_members or _is_update_due(state, before, after, has_status=has_status)
     if after.connection.is_catching_up or not is_due:
         return state, events
-    state, found = update_view(state, observation, old.last_report)
-    return state, events + found
+    state, view_events = update_view(state, observation, old.last_report)
+    return state, events + view_events
 
 
 def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iterator[MemberChange]:
@@ -144,12 +131,11 @@ def _check_for_data_loss(
     state = suspect_data_loss(state, before, after)
     if not has_cluster_term_fallen(state, before, after):
         return state, []
+
     old_index = 0 if state.writes.highest is None else state.writes.highest.value
     new_index = after.report.statuses[-1].progress or 0
     body = ClusterReset(state.term or 0, after.report.present_term or 0, old_index, new_index)
-    event = inferred(
-        event_type="cluster_reset", node="", body=body, observation=observation, before=before.report.last_report
-    )
+    event = inferred("cluster_reset", "", body, observation, before=before.report.last_report)
     return replace(state, term=None, members={}, nodes={}, writes=WriteHistory()), [event]
 
 
@@ -179,21 +165,21 @@ def _shape(observer: ObserverState) -> tuple[object, ...]:
     )
 
 
-def _after(event: Event, observer: ObserverState | None) -> Event:
+def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
     """Return the event with the earliest time at which the observer's last status can have been true."""
-    status = None if observer is None else observer.report.status
+    status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
         return event
     return replace(event, after_ns=status.value.after_ns)
 
 
-def _with_restart(state: ClusterState, change: MemberChange) -> ClusterState:
+def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
     """Remember a restart once, although each observer of the member reports it."""
     is_known = any(
-        (member_change.kind, member_change.node) == (change.kind, change.node) and member_change.at_ns > change.after_ns
-        for member_change in state.changes
+        (other.kind, other.node) == (restart.kind, restart.node) and other.at_ns > restart.after_ns
+        for other in state.changes
     )
-    return state if is_known else restore_guesses(with_change(state, change))
+    return state if is_known else restore_guesses(with_change(state, restart))
 
 
 def reset_cluster(state: ClusterState) -> ClusterState:
@@ -220,17 +206,17 @@ def end_hindsight(state: ClusterState) -> ClusterState:
     Leaderships, outages, blind spans and role spans are kept, and open incidents and outages continue. Observers and
     members are forgotten, so that no live report is compared with a logged one and mistaken for a change.
     """
-    unknown = ClusterHealth(members={node: MemberHealth(node) for node in state.members})
-    past = _without_status(replace(state, observers={}), unknown)
+    unknown_health = ClusterHealth(members={node: MemberHealth(node) for node in state.members})
+    past = _without_status(replace(state, observers={}), unknown_health)
+    ended_blind_spans = [span for span in state.blind_spans if span.until_ns is not None]
+    incidents = [replace(incident, is_logged=incident.over_ns is not None) for incident in state.open_incidents]
     return ClusterState(
         now_ns=state.now_ns,
         leaderships=past.leaderships,
         outages=state.outages,
-        blind_spans=(*(span for span in state.blind_spans if span.until_ns is not None), BlindSpan(state.now_ns)),
+        blind_spans=(*ended_blind_spans, BlindSpan(state.now_ns)),
         role_spans=past.role_spans,
-        open_incidents=tuple(
-            replace(incident, is_logged=incident.over_ns is not None) for incident in state.open_incidents
-        ),
+        open_incidents=tuple(incidents),
         logged_until_ns=state.now_ns,
     )
 
@@ -246,16 +232,20 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
     Returns:
         The new state, and the events about the leader, reachability and incidents.
     """
-    if (unknown := health_without_status(state)) is not None:
-        return _without_status(state, unknown), []
-    before, state = state, _with_blind_spans(state)
+    if (unknown_health := health_without_status(state)) is not None:
+        return _without_status(state, unknown_health), []
+
+    before = state
+    state = _with_blind_spans(state)
     if not state.members:
         return replace(state, health=_without_members(state), nodes={}, outdated=Outdated.VERDICT), []
     if standing.stands(state):
         return standing.carry_forward(state), []
+
     is_tick = observation.kind is Kind.TICK
     if is_tick and (state.changes or state.data_losses):
         state = confirm_data_losses(forget_old_changes(state), Evidence(state))
+
     evidence = Evidence(state)
     has_hindsight = evidence.capabilities.has_hindsight
     if has_hindsight:
@@ -264,31 +254,35 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
         leadership = find_leadership(evidence)
         members = assess_members(evidence, leadership)
         verdict = judge_writes(evidence, leadership, members)
+
     spans = _update_leaderships(evidence, leadership)
     is_elected = spans is not state.leaderships and spans[-1].until_ns is None and spans[-1].elected_ns == state.now_ns
-    state = replace(
-        state,
-        leaderships=spans,
-        outages=proved_outages(evidence)
-        if has_hindsight
-        else update_outages(evidence, leadership, verdict, is_elected=is_elected),
-        writes=track_verdict(track_majority(state.writes, evidence, leadership.leader), verdict, state.now_ns),
-        nodes=collect_nodes(evidence, leadership.leader, members),
-    )
+    if has_hindsight:
+        outages = proved_outages(evidence)
+    else:
+        outages = update_outages(evidence, leadership, verdict, is_elected=is_elected)
+    writes = track_majority(state.writes, evidence, leadership.leader)
+    writes = track_verdict(writes, verdict, state.now_ns)
+    nodes = collect_nodes(evidence, leadership.leader, members)
+    state = replace(state, leaderships=spans, outages=outages, writes=writes, nodes=nodes)
     state = withdraw_guesses(state, evidence, leadership, verdict)
+
     facts = Facts(state, evidence, leadership, members, verdict)
     findings = _apply_rules(facts)
     health = _health(facts, _merged(findings))
     role_spans = update_role_spans(state.role_spans, health, state.nodes, state.now_ns)
     state = replace(state, health=health, role_spans=role_spans)
+
     events = [*_leader_events(before, state, observation, previous), *_member_events(before, state, observation)]
     if is_tick:
-        state, found = update_incidents(state, facts, findings, observation)
-        events += found
+        state, incident_events = update_incidents(state, facts, findings, observation)
+        events += incident_events
     elif state.outages[-1:] != before.outages[-1:] and not has_hindsight:
-        state, found = refresh_outages(state, observation)
-        events += found
-    return replace(state, outdated=Outdated.NOTHING if standing.is_calm(state, evidence) else Outdated.VERDICT), events
+        state, incident_events = refresh_outages(state, observation)
+        events += incident_events
+
+    outdated = Outdated.NOTHING if standing.is_calm(state, evidence) else Outdated.VERDICT
+    return replace(state, outdated=outdated), events
 
 
 def _without_status(state: ClusterState, health: ClusterHealth) -> ClusterState:
@@ -315,69 +309,82 @@ def _without_members(state: ClusterState) -> ClusterHealth:
 def _with_blind_spans(state: ClusterState) -> ClusterState:
     """Begin a blind span when no server sends a status any more, and end it with the next one."""
     spans = state.blind_spans
-    is_open = bool(spans) and spans[-1].until_ns is None
-    if any(not observer.freshness.is_stale for observer in state.observers.values()):
-        return (
-            replace(state, blind_spans=(*spans[:-1], replace(spans[-1], until_ns=state.now_ns))) if is_open else state
-        )
-    if is_open and {observer.connection.failure for observer in state.observers.values()} == {Cause.REFUSED}:
-        return replace(state, blind_spans=(*spans[:-1], replace(spans[-1], is_refused=True)))
-    last_ns = max((observer.freshness.last_status_ns or 0 for observer in state.observers.values()), default=0)
-    if is_open or not last_ns:
+    observers = state.observers.values()
+    has_status = any(not observer.freshness.is_stale for observer in observers)
+
+    if spans and spans[-1].until_ns is None:
+        if has_status:
+            span = replace(spans[-1], until_ns=state.now_ns)
+        elif {observer.connection.failure for observer in observers} == {Cause.REFUSED}:
+            span = replace(spans[-1], is_refused=True)
+        else:
+            return state
+        return replace(state, blind_spans=(*spans[:-1], span))
+
+    if has_status:
         return state
-    return replace(state, blind_spans=(*spans, BlindSpan(max(last_ns, status_resumed_ns(state))))[-MAX_SPANS:])
+    last_ns = max((observer.freshness.last_status_ns or 0 for observer in observers), default=0)
+    if not last_ns:
+        return state
+    span = BlindSpan(max(last_ns, status_resumed_ns(state)))
+    return replace(state, blind_spans=(*spans, span)[-MAX_SPANS:])
 
 
 def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[LeadershipSpan, ...]:
     spans = evidence.state.leaderships
     now_ns = evidence.now_ns
     leader = leadership.leader
-    last = next(reversed(spans), None)
-    if last is not None and last.leader == leader and last.term is None and last.until_ns is None:
-        return spans if leadership.term is None else (*spans[:-1], replace(last, term=leadership.term))
+    last = spans[-1] if spans else None
     is_same = last is not None and last.leader == leader and leadership.term in (None, last.term)
+
     if last is not None and last.until_ns is None:
         if is_same:
             return spans
+        if last.leader == leader and last.term is None:
+            return (*spans[:-1], replace(last, term=leadership.term))
         spans = (*spans[:-1], replace(last, until_ns=now_ns))
     if leader is None:
         return spans
+
     if last is not None and is_same:
         elected_ns = last.elected_ns
     elif _is_seen(evidence, leadership):
         elected_ns = now_ns
     else:
         elected_ns = None
-    return (*spans[1 - MAX_SPANS :], LeadershipSpan(leader, leadership.term, now_ns, None, elected_ns))
+    span = LeadershipSpan(leader, leadership.term, since_ns=now_ns, until_ns=None, elected_ns=elected_ns)
+    return (*spans, span)[-MAX_SPANS:]
 
 
 def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether the election was seen: the leader, or else its followers, were in another state just before."""
-    own = evidence.observers.get(leadership.leader or "")
-    if own and own.report.restart and evidence.now_ns - own.report.restart.at_ns <= own.valid_ns:
+    leader = evidence.observers.get(leadership.leader or "")
+    if leader and leader.report.restart and evidence.now_ns - leader.report.restart.at_ns <= leader.valid_ns:
         return True
-    return any(
-        evidence.now_ns - status.at_ns <= 2 * observer.valid_ns
-        and (status.has_leader is False or (status.term or 0) < (leadership.term or (status.term or 0) + 1))
-        and status.role is not Role.UNKNOWN
-        for observer in ([own] if own is not None and own.node in evidence.valid else evidence.valid.values())
-        for status in observer.report.statuses
-    )
+
+    witnesses = [leader] if leader is not None and leader.node in evidence.valid else evidence.valid.values()
+    for observer in witnesses:
+        for status in observer.report.statuses:
+            if status.role is Role.UNKNOWN or evidence.now_ns - status.at_ns > 2 * observer.valid_ns:
+                continue
+            if status.has_leader is False or not leadership.term or (status.term or 0) < leadership.term:
+                return True
+    return False
 
 
 def _apply_rules(facts: Facts) -> list[Finding]:
     """Return all findings, with one cause per member: the best one."""
     findings: list[Finding] = []
-    explained: set[str] = set()
+    explained_nodes: set[str] = set()
     evidence = facts.evidence
     for rule in rules_for(facts.state.source):
         if evidence.capabilities.has_hindsight and rule.name not in evidence.conditions:
             continue
-        for found in rule.find(facts, explained):
-            findings.append(found)
-            if rule.scope is Scope.CAUSE and not rule.is_permanent and found.level is not Health.HEALTHY:
+        for finding in rule.find(facts, explained_nodes):
+            findings.append(finding)
+            if rule.scope is Scope.CAUSE and not rule.is_permanent and finding.level is not Health.HEALTHY:
                 # Planned work only explains why a member is down.
-                explained.update(node for node in found.nodes if not rule.is_planned or _is_lost(facts, node))
+                explained_nodes.update(node for node in finding.nodes if not rule.is_planned or _is_lost(facts, node))
     return findings
 
 
@@ -396,26 +403,11 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     leadership = facts.leadership
     findings.sort(key=lambda finding: _LEVELS.index(finding.level))
     members = {node: _with_label(member, findings) for node, member in facts.members.items()}
-    voters = [members[node].reachability for node in evidence.voters]
-    left = sum(not members[node].is_lost for node in evidence.voters)
-    most, least = (max(0, count - evidence.quorum) for count in (left, voters.count(Reachability.REACHABLE)))
-    # Whether the members that are left can elect a leader depends on the links between them.
-    is_certain = most == least and not (most and _do_links_fail(facts, findings))
-    # A silent member may work, and one with an unknown role may have no vote.
-    is_certain = is_certain and not any(members[node].silence or members[node].other_role for node in evidence.voters)
-    tolerance = most if is_certain and leadership.exists and not evidence.is_partial else None
-    if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
-        tolerance = 0
+    voters = [members[node] for node in evidence.voters]
+    votes = Votes(sum(not voter.is_lost for voter in voters), len(voters), evidence.quorum)
+    tolerance = _tolerance(facts, findings, voters, votes)
     level, headline, detail, is_partial = sum_up(facts, findings, tolerance)
-    reasons = [
-        Reason(finding.text, finding.level, next(iter(finding.nodes), ""), finding.evidence) for finding in findings
-    ]
-    explained = {node for finding in findings if finding.level is not Health.HEALTHY for node in finding.nodes}
-    reasons += (
-        member.reason
-        for member in members.values()
-        if member.reason and not (member.is_lost and member.id in explained)
-    )
+
     return ClusterHealth(
         level=level,
         headline=headline,
@@ -427,32 +419,76 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         leader=leadership.leader,
         leader_since_ns=None if leadership.leader is None else election_time_ns(state, state.leaderships[-1]),
         term=leadership.term,
-        votes=Votes(left, len(voters), evidence.quorum),
+        votes=votes,
         tolerance=tolerance,
         members=members,
         findings=tuple(findings),
-        reasons=tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
+        reasons=_reasons(findings, members.values()),
         blind_spot=adviser_of(evidence.state.observers.values()).blind_spot(evidence),
         is_partial=is_partial,
         was_healthy_ns=_was_healthy(state) if level is Health.UNKNOWN else None,
     )
 
 
+def _tolerance(facts: Facts, findings: Sequence[Finding], voters: Sequence[MemberHealth], votes: Votes) -> int | None:
+    """Return how many more voters can fail without a loss of quorum; None if that is uncertain."""
+    if facts.writes.writes is Writes.STOPPED and (facts.leadership.gets_no_responses or votes.left < votes.quorum):
+        return 0
+    if not facts.leadership.exists or facts.evidence.is_partial:
+        return None
+    # A silent member may work, and one with an unknown role may have no vote.
+    if any(voter.silence or voter.other_role for voter in voters):
+        return None
+
+    reachable_count = sum(voter.reachability is Reachability.REACHABLE for voter in voters)
+    at_least = max(0, reachable_count - votes.quorum)
+    at_most = max(0, votes.left - votes.quorum)
+    if at_least != at_most:
+        return None
+    # Whether the members that are left can elect a leader depends on the links between them.
+    if at_most and _do_links_fail(facts, findings):
+        return None
+    return at_most
+
+
+def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tuple[Reason, ...]:
+    """Return the reasons of the findings and the members, worst first. A finding replaces a lost member's reason."""
+    reasons = []
+    explained_nodes: set[str] = set()
+    for finding in findings:
+        node = finding.nodes[0] if finding.nodes else ""
+        reasons.append(Reason(finding.text, finding.level, node, finding.evidence))
+        if finding.level is not Health.HEALTHY:
+            explained_nodes.update(finding.nodes)
+
+    for member in members:
+        is_explained = member.is_lost and member.id in explained_nodes
+        if member.reason and not is_explained:
+            reasons.append(member.reason)
+    return tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level)))
+
+
 def _was_healthy(state: ClusterState) -> tuple[int, int] | None:
     health = state.health
-    return (health.since_ns or state.now_ns, state.now_ns) if health.level is Health.HEALTHY else health.was_healthy_ns
+    if health.level is Health.HEALTHY:
+        return health.since_ns or state.now_ns, state.now_ns
+    return health.was_healthy_ns
 
 
 def _do_links_fail(facts: Facts, findings: Sequence[Finding]) -> bool:
     present = {node for node, member in facts.members.items() if not member.is_lost}
-    return any(facts.evidence.missing_links(node) > len(facts.members) - len(present) for node in present) or any(
-        RULES[finding.cause].is_about_network and finding.level is not Health.HEALTHY and present >= set(finding.nodes)
-        for finding in findings
-    )
+    lost_count = len(facts.members) - len(present)
+    if any(facts.evidence.missing_links(node) > lost_count for node in present):
+        return True
+
+    problems = (finding for finding in findings if finding.level is not Health.HEALTHY)
+    return any(RULES[problem.cause].is_about_network and present.issuperset(problem.nodes) for problem in problems)
 
 
 def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHealth:
-    for finding in (finding for finding in findings if member.id in finding.nodes):
+    for finding in findings:
+        if member.id not in finding.nodes:
+            continue
         scope = RULES[finding.cause].scope
         if scope is Scope.CONDITION or (scope is Scope.CAUSE and finding.level is not Health.HEALTHY):
             is_stopped = finding.cause == "stopped" and not finding.is_probable
@@ -462,12 +498,18 @@ def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHeal
 
 def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding], *, is_partial: bool) -> int | None:
     """Return since when the cluster has had this level. An outage, however short, ends the time that was healthy."""
-    since_ns = state.health.since_ns if (level, is_partial) == (state.health.level, state.health.is_partial) else None
+    is_same_level = level is state.health.level and is_partial == state.health.is_partial
+    since_ns = state.health.since_ns if is_same_level else None
+
     if level is Health.HEALTHY:
         # A report that was a little late has no row, so nothing would explain why the time began again.
-        if (before_ns := state.health.was_healthy_ns) and state.now_ns - before_ns[1] < STALE_AFTER_NS:
-            since_ns = None if any(span.last_ns >= before_ns[1] for span in state.recent_findings) else before_ns[0]
-        return max(since_ns or state.now_ns, (state.outages[-1].ended_ns or 0) if state.outages else 0)
+        healthy_ns = state.health.was_healthy_ns
+        if healthy_ns and state.now_ns - healthy_ns[1] < STALE_AFTER_NS:
+            had_trouble = any(span.last_ns >= healthy_ns[1] for span in state.recent_findings)
+            since_ns = None if had_trouble else healthy_ns[0]
+        outage_end_ns = state.outages[-1].ended_ns if state.outages else None
+        return max(since_ns or state.now_ns, outage_end_ns or 0)
+
     if since_ns is None and level is not Health.UNKNOWN:
         since_ns = findings[0].since_ns
     return min(since_ns or state.now_ns, state.now_ns)
@@ -479,36 +521,41 @@ def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Findi
 def _leader_events(
     before: ClusterState, after: ClusterState, observation: Observation, previous: Observation | None
 ) -> Iterator[Event]:
-    old = next(reversed(before.leaderships), None)
-    outage = after.outages[-1] if after.outages and after.outages[-1:] != before.outages[-1:] else None
+    old = before.leaderships[-1] if before.leaderships else None
+    old_outage = before.outages[-1] if before.outages else None
+    outage = after.outages[-1] if after.outages and after.outages[-1] != old_outage else None
     began_ns = outage.began_ns[0] if outage is not None and outage.is_begin_seen else None
-    was_leaderless = bool(before.outages) and before.outages[-1].ended_ns is None and before.outages[-1].is_leaderless
+
+    was_leaderless = old_outage is not None and old_outage.ended_ns is None and old_outage.is_leaderless
     is_leaderless = outage is not None and outage.is_leaderless and after.health.leader is None
     if old is not None and is_leaderless and not was_leaderless:
         yield replace(_leader_lost(old, after, observation), after_ns=began_ns)
+
     if after.health.leader is None:
         return
     new = after.leaderships[-1]
-    if old is None or old.leader != new.leader or (old.term or new.term) != new.term:
-        body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
-        if old is not None and _is_hearsay(after, old, new):
-            yield inferred(event_type="leader_change", node=new.leader, body=body, observation=observation, before=None)
-        else:
-            event = inferred(
-                event_type="leader_change", node=new.leader, body=body, observation=observation, before=previous
-            )
-            yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
+    if old is not None and old.leader == new.leader and (not old.term or old.term == new.term):
+        return
+
+    body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
+    if old is not None and _is_hearsay(after, old, new):
+        yield inferred("leader_change", new.leader, body, observation, before=None)
+    else:
+        event = inferred("leader_change", new.leader, body, observation, before=previous)
+        yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
 
 
 def _is_hearsay(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether only members that may have been cut off name the leader. It can have been elected long before."""
-    is_claimed = any(own.node == new.leader and own.report.has_role(Role.LEADER) for own in state.observers.values())
-    since_old = (outage for outage in state.outages[-1:] if outage.lasted_until_ns > (old.elected_ns or 0))
-    return not is_claimed and any(not outage.is_proved for outage in since_old)
+    observers = state.observers.values()
+    is_claimed = any(observer.node == new.leader and observer.report.has_role(Role.LEADER) for observer in observers)
+    if is_claimed or not state.outages:
+        return False
+    outage = state.outages[-1]
+    return not outage.is_proved and outage.lasted_until_ns > (old.elected_ns or 0)
 
 
 def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observation) -> Event:
-    reason = f"no watched {state.noun} has a leader"
     observer = None
     if old.leader not in state.health.members:
         reason = "it was removed"
@@ -516,13 +563,10 @@ def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observat
         # No member has logged anything at this time: they only notice it after their election timeout.
         reason = "later log lines show that it had no majority by then"
         observer = MONITOR
-    event = inferred(
-        event_type="leader_lost",
-        node=old.leader,
-        body=LeaderLost(old.leader, old.term, reason),
-        observation=observation,
-        before=None,
-    )
+    else:
+        reason = f"no watched {state.noun} has a leader"
+
+    event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, before=None)
     return event if observer is None else replace(event, observer=observer)
 
 
@@ -532,31 +576,31 @@ def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, 
     The leader's own last status from before is the best bound. A follower can be late, so the outage's start is better.
     """
     observer = before.observers.get(reporter)
-    statuses = () if observer is None else observer.report.statuses
-    earlier = (status for status in statuses if (status.term or 0) < (new.term or 0) or status.has_leader is False)
+    if observer is None:
+        return outage_ns or None
+
+    new_term = new.term or 0
+    statuses = observer.report.statuses
+    earlier = (status for status in statuses if status.has_leader is False or (status.term or 0) < new_term)
     status_ns = max((status.after_ns for status in earlier), default=None)
-    if observer is not None and observer.node == new.leader:
+    if observer.node == new.leader:
         return status_ns
-    return outage_ns or (status_ns if before.leaderships else None)
+    if outage_ns:
+        return outage_ns
+    return status_ns if before.leaderships else None
 
 
 def _member_events(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:
     for node, member in after.health.members.items():
         lost_ns = _lost_since_ns(before, node)
-        shown_by = None if member.reason is None else member.reason.evidence
+        evidence = None if member.reason is None else member.reason.evidence
         responds = member.reachability is Reachability.REACHABLE or member.role is Role.FOLLOWER
         if member.is_lost and lost_ns is None and member.reason is not None:
             body = NodeReach(node, f"it {member.reason.predicate}", after.now_ns, member.is_stopped)
-            event = inferred("node_unreachable", node, body, observation, shown_by)
+            event = inferred("node_unreachable", node, body, observation, evidence)
             yield replace(event, after_ns=member.took_part_ns)
         elif lost_ns is not None and responds and _lost_since_ns(after, node) is None:
-            event = inferred(
-                event_type="node_reachable",
-                node=node,
-                body=NodeReach(node, "", lost_ns),
-                observation=observation,
-                before=shown_by,
-            )
+            event = inferred("node_reachable", node, NodeReach(node, "", lost_ns), observation, evidence)
             yield replace(event, after_ns=None)
 
 
@@ -571,6 +615,9 @@ def _lost_since_ns(state: ClusterState, node: str) -> int | None:
         is_back = has_followed and span.reachability is Reachability.UNREACHABLE
         if span.role is None or span.reachability is Reachability.REACHABLE or is_back:
             break
-        lost_ns = span.since_ns if span.reachability in LOST else lost_ns
-        has_followed = span.reachability not in LOST and (has_followed or span.role is Role.FOLLOWER)
+        if span.reachability in LOST:
+            lost_ns = span.since_ns
+            has_followed = False
+        elif span.role is Role.FOLLOWER:
+            has_followed = True
     return lost_ns
