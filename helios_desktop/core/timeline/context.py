@@ -49,7 +49,7 @@ CONTEXT_TYPES: Final = frozenset(
 )
 """The events whose rows are made here."""
 _SAME_TIME_NS: Final = 12 * NS
-"""Two status periods, and a little more."""
+"""Reports of the same moment can be this far apart: two status periods, and a little more."""
 _TOGETHER_NS: Final = 2 * NS
 _SHORTEST_GAP_NS: Final = 10 * NS
 _NO_END: Final = 2**62
@@ -60,17 +60,17 @@ Period = tuple[int, int]
 class _Periods:
     """Periods by name, which may overlap."""
 
-    def __init__(self, named: Iterable[tuple[str, Period]]) -> None:
+    def __init__(self, named_periods: Iterable[tuple[str, Period]]) -> None:
         self._periods: dict[str, tuple[Sequence[int], list[int]]] = {}
-        for name, own in groupby(sorted(named), lambda item: item[0]):
-            starts_ns, ends_ns = zip(*(period for _name, period in own), strict=True)
+        for name, group in groupby(sorted(named_periods), lambda item: item[0]):
+            starts_ns, ends_ns = zip(*(period for _name, period in group), strict=True)
             self._periods[name] = starts_ns, list(accumulate(ends_ns, max))
 
     def cover(self, name: str, period: Period, late_ns: int = _SAME_TIME_NS) -> bool:
-        """Return whether one of that name contains the period, as far as reports can tell."""
+        """Return whether a period of that name contains `period`, as far as reports can tell."""
         starts_ns, ends_ns = self._periods.get(name, ((), ()))
-        begun = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
-        return begun > 0 and period[1] <= ends_ns[begun - 1] + late_ns
+        begun_count = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
+        return begun_count > 0 and period[1] <= ends_ns[begun_count - 1] + late_ns
 
 
 def _period(row: Row) -> Period:
@@ -114,22 +114,27 @@ class Context:
 
     def __init__(self, *, is_recorded: bool) -> None:
         self.first_ns: EpochNs | None = None
-        self._begin = "Recording started." if is_recorded else "Monitoring started."
+        self._start_text = "Recording started." if is_recorded else "Monitoring started."
+
         self._events: dict[int, tuple[Row, Fact]] = {}
-        self._elected: dict[int, Row] = {}  # what new leaders sent themselves
+        self._reported_wins: dict[int, Row] = {}
         self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # with the number of the last event
-        self._final: dict[tuple[str, int], IncidentRow] = {}
+
+        # These come from the finished runs.
+        self._final_rows: dict[tuple[str, int], IncidentRow] = {}
         self._cut_rises: dict[LatencyRise, int] = {}
-        self._blind: dict[int, int] = {}
-        self._ends_ns: list[EpochNs] = []
+        self._blind_spans: dict[int, int] = {}
+        self._run_ends_ns: list[EpochNs] = []
         self._missing: Sequence[MissingSpan] = ()
-        self._settled: list[Row] = []
+
+        # The result of `_settle` is reused until its inputs change.
+        self._settled_rows: list[Row] = []
         self._settled_for: object = None
 
     @property
     def reported_wins(self) -> Mapping[int, Row]:
         """The rows in which a node itself reported that it became leader, by the number of their event."""
-        return self._elected
+        return self._reported_wins
 
     def add(self, number: int, event: Event) -> None:
         """Remember an event about an incident, a won election or one of `CONTEXT_TYPES`. Others are ignored.
@@ -140,14 +145,17 @@ class Context:
         """
         body = event.body
         if isinstance(body, Incident):
-            if number >= self._incidents.get(body.key, (-1,))[0]:
-                known = None if body.is_closed else self._final.get(body.key)
-                self._incidents[body.key] = number, list(rows_of_incident(known or incident_row(body, event.at_ns)))
+            if body.key not in self._incidents or number >= self._incidents[body.key][0]:
+                final_row = None if body.is_closed else self._final_rows.get(body.key)
+                rows = rows_of_incident(final_row or incident_row(body, event.at_ns))
+                self._incidents[body.key] = number, list(rows)
         elif event.type in CONTEXT_TYPES:
             row = event_row(number, event)
-            self._events[number] = replace(row, kind=RowKind.OTHER) if was_leader_already(event) else row, body
+            if was_leader_already(event):
+                row = replace(row, kind=RowKind.OTHER)
+            self._events[number] = row, body
         elif isinstance(body, StateChange) and not event.is_derived and role_of(body.new_state) is Role.LEADER:
-            self._elected[number] = event_row(number, event)
+            self._reported_wins[number] = event_row(number, event)
         else:
             return
         self._settled_for = None
@@ -163,24 +171,26 @@ class Context:
         """
         self._missing = missing
         self._settled_for = None
-        self._ends_ns = []
-        self._blind = {}
+        self._run_ends_ns = []
+        self._blind_spans = {}
+
         for state in ends:
-            if not self._ends_ns:
-                self._begin = SOURCES[state.source].wording.begin or self._begin
-            self._ends_ns.append(state.now_ns)
-            self._cut_rises |= _rising(state)
-            self._blind |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}
-            for known in final_rows(state):
-                self._final[known.incident.key] = known
-        self._ends_ns.sort()
+            if not self._run_ends_ns:
+                self._start_text = SOURCES[state.source].wording.begin or self._start_text
+            self._run_ends_ns.append(state.now_ns)
+            self._cut_rises |= _lasting_rises(state)
+            self._blind_spans |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}
+            for final_row in final_rows(state):
+                self._final_rows[final_row.incident.key] = final_row
+        self._run_ends_ns.sort()
 
     def keep(self, is_kept: Callable[[int], bool]) -> None:
         """Forget each event for whose number `is_kept` returns False."""
-        for known in (self._events, self._elected):
-            for number in [number for number in known if not is_kept(number)]:
-                del known[number]
+        for by_number in (self._events, self._reported_wins):
+            for number in [number for number in by_number if not is_kept(number)]:
+                del by_number[number]
                 self._settled_for = None
+
         for key in [key for key, (number, _rows) in self._incidents.items() if number >= 0 and not is_kept(number)]:
             del self._incidents[key]
             self._settled_for = None
@@ -198,60 +208,80 @@ class Context:
             incidents = final_rows(live)
         else:
             incidents = open_rows(live, now_ns)
-        lasting = [row for known in incidents for row in rows_of_incident(known)]
-        shape = (
-            self.first_ns,
-            live and live.blind_spans,
-            list(_rising(live)),
-            [(row.key, row.at_ns, row.is_lasting) for row in lasting],
-        )
-        if shape != self._settled_for:
-            self._settled = list(self._settle(live, lasting))
-            self._settled_for = shape
-        return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled] + lasting
+        ongoing_rows = [row for incident in incidents for row in rows_of_incident(incident)]
 
-    def _settle(self, live: ClusterState | None, lasting: Sequence[Row]) -> Iterator[Row]:
-        """Yield all rows except those of open incidents."""
+        inputs = (
+            self.first_ns,
+            None if live is None else live.blind_spans,
+            list(_lasting_rises(live)),
+            [(row.key, row.at_ns, row.is_lasting) for row in ongoing_rows],
+        )
+        if inputs != self._settled_for:
+            self._settled_rows = list(self._settle(live, ongoing_rows))
+            self._settled_for = inputs
+        return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled_rows] + ongoing_rows
+
+    def _settle(self, live: ClusterState | None, ongoing_rows: Sequence[Row]) -> Iterator[Row]:
+        """Yield all rows except `ongoing_rows`, which are those of open incidents."""
         open_keys = {incident.key for incident in live.open_incidents} if live else set()
-        over = [row for key, (_number, rows) in self._incidents.items() if key not in open_keys for row in rows]
-        yield from over
+        closed_rows: list[Row] = []
+        for key, (_number, rows) in self._incidents.items():
+            if key not in open_keys:
+                closed_rows += rows
+        yield from closed_rows
+
+        incident_rows = [*closed_rows, *ongoing_rows]
+        faults = _Periods((row.fault.node, _period(row)) for row in incident_rows if row.fault is not None)
         events = [self._events[number] for number in sorted(self._events)]
-        faults = _Periods((row.fault.node, _period(row)) for row in (*over, *lasting) if row.fault is not None)
-        # Where several rows would say that nothing was seen, the one that knows the reason stays.
-        gaps = [
-            _no_data(gap.since_ns, gap.until_ns, one_line(as_sentence(f"nothing was recorded: {gap.reason_text}")))
-            for gap in self._missing
-            if gap.lost or gap.reason != NOT_FETCHED or gap.until_ns - gap.since_ns >= _SHORTEST_GAP_NS
-        ]
-        changed = {row.key: row for row in chain(_subscriptions(events), self._start(events))}
+
+        # Each of these takes the place of the event's row with that key, if there is one.
+        replacements = {row.key: row for row in chain(_subscriptions(events), self._start(events))}
         for row, body in events:
             if isinstance(body, MonitorSuspended):
                 gap = _no_data(body.since_ns, body.until_ns, "Helios Desktop was suspended.")
-                changed[row.key] = replace(gap, key=row.key, type=row.type, event=row.event, observer=row.observer)
-        changed |= {row.key: row for row in self._disconnections(events, faults, is_live=live is not None)}
-        silent = [*gaps, *(row for row in changed.values() if row.duration_ns or row.is_lasting)]
-        explained = _Periods(("", _period(row)) for row in (*silent, *filter(_leaves_nobody, (*over, *lasting))))
-        blind = self._blind | {span.since_ns: span.until_ns for span in (live.blind_spans if live else ())}
-        gaps += (
-            self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
-            for since_ns, until_ns in blind.items()
-            if (until_ns or _NO_END) - since_ns >= _SHORTEST_GAP_NS
-            and not explained.cover("", (since_ns, until_ns or _NO_END))
-        )
-        yield from gaps
-        changed |= _latency_rises(events, _rising(live), self._cut_rises)
-        is_redundant = self._is_redundant(events, faults, _Periods(("", _period(row)) for row in (*silent, *gaps)))
-        for row, body in events:
-            if row.key not in changed:
-                yield replace(row, kind=RowKind.STEPS) if is_redundant(row, body) else row
-        yield from changed.values()
+                replacements[row.key] = replace(gap, key=row.key, type=row.type, event=row.event, observer=row.observer)
+        replacements |= {row.key: row for row in self._disconnections(events, faults, is_live=live is not None)}
 
-    def _is_redundant(
-        self, events: Sequence[tuple[Row, Fact]], faults: _Periods, silent: _Periods
+        # If several rows would say that nothing was seen, the row that knows the reason stays.
+        interruptions = [row for row in replacements.values() if row.duration_ns or row.is_lasting]
+        gaps = list(self._unrecorded_rows())
+        explanations = [*gaps, *interruptions, *filter(_leaves_nobody, incident_rows)]
+        gaps += self._blind_rows(live, explanations)
+        yield from gaps
+
+        replacements |= _latency_rises(events, _lasting_rises(live), self._cut_rises)
+        silences = _Periods(("", _period(row)) for row in (*interruptions, *gaps))
+        is_redundant = self._redundancy_test(events, faults, silences)
+        for row, body in events:
+            if row.key not in replacements:
+                yield replace(row, kind=RowKind.STEPS) if is_redundant(row, body) else row
+        yield from replacements.values()
+
+    def _unrecorded_rows(self) -> Iterator[Row]:
+        for gap in self._missing:
+            if gap.lost or gap.reason != NOT_FETCHED or gap.until_ns - gap.since_ns >= _SHORTEST_GAP_NS:
+                reason = as_sentence(f"nothing was recorded: {gap.reason_text}")
+                yield _no_data(gap.since_ns, gap.until_ns, one_line(reason))
+
+    def _blind_rows(self, live: ClusterState | None, explanations: Iterable[Row]) -> Iterator[Row]:
+        """Yield a row per long period without reports, unless one of `explanations` covers it."""
+        spans: dict[int, int | None] = dict(self._blind_spans)
+        if live is not None:
+            spans |= {span.since_ns: span.until_ns for span in live.blind_spans}
+
+        explained_periods = _Periods(("", _period(row)) for row in explanations)
+        for since_ns, until_ns in spans.items():
+            end_ns = until_ns or _NO_END
+            if end_ns - since_ns >= _SHORTEST_GAP_NS and not explained_periods.cover("", (since_ns, end_ns)):
+                yield self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
+
+    def _redundancy_test(
+        self, events: Sequence[tuple[Row, Fact]], faults: _Periods, silences: _Periods
     ) -> Callable[[Row, Fact], bool]:
         """Return the test of whether an event adds nothing to another row."""
-        elected = _Periods((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._elected.values())
-        repeated = _repeated_wins([*self._elected.values(), *(row for row, _body in events if row.is_election)])
+        wins = _Periods((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._reported_wins.values())
+        inferred_wins = [row for row, _body in events if row.is_election]
+        repeated_keys = _repeated_wins([*self._reported_wins.values(), *inferred_wins])
         crashes = _Periods((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
 
         def is_redundant(row: Row, body: Fact) -> bool:
@@ -259,12 +289,12 @@ class Context:
             period = _period(row)
             match body:
                 case LeaderChange(term=term):
-                    is_reported = any(elected.cover(f"{node} {known or 0}", period) for known in (term, None))
-                    return is_reported or row.key in repeated
+                    is_reported = wins.cover(f"{node} {term or 0}", period) or wins.cover(f"{node} 0", period)
+                    return is_reported or row.key in repeated_keys
                 case NodeRestarted():  # it is only noticed with the next uptime
                     return faults.cover(node, period, CALM_NS) or crashes.cover(node, period)
                 case NodeReach():
-                    return faults.cover(node, period) or silent.cover("", period, 0)
+                    return faults.cover(node, period) or silences.cover("", period, late_ns=0)
                 case Gap(cause=cause):
                     return cause != "lost"
                 case _:
@@ -276,11 +306,12 @@ class Context:
         """Yield the oldest row, which also names the leader if one was reported at once."""
         if (at_ns := self.first_ns) is None:
             return
-        start = Row(key="begin", at_ns=at_ns, kind=RowKind.OTHER, type="start", subject=self._begin)
-        first = next((row for row, body in events if isinstance(body, LeaderChange)), None)
-        if first is not None and first.kind is RowKind.OTHER and 0 <= first.at_ns - at_ns <= _SAME_TIME_NS:
-            start = replace(start, rest=f"{first.text.removesuffix('.')}.")
-            yield replace(first, kind=RowKind.STEPS)
+
+        start = Row(key="begin", at_ns=at_ns, kind=RowKind.OTHER, type="start", subject=self._start_text)
+        change = next((row for row, body in events if isinstance(body, LeaderChange)), None)
+        if change is not None and change.kind is RowKind.OTHER and 0 <= change.at_ns - at_ns <= _SAME_TIME_NS:
+            start = replace(start, rest=f"{change.text.removesuffix('.')}.")
+            yield replace(change, kind=RowKind.STEPS)
         yield start
 
     def _disconnections(self, events: Sequence[tuple[Row, Fact]], faults: _Periods, *, is_live: bool) -> Iterator[Row]:
@@ -293,34 +324,45 @@ class Context:
                 back_ns[row.observer].append(row.at_ns)
                 open_until_ns.pop(row.observer, None)
             elif isinstance(body, ConnectionEvent) and open_until_ns.get(row.observer, 0) < row.at_ns:
-                open_until_ns[row.observer] = _next(self._ends_ns, row.at_ns)
-                if faults.cover(_name(row), _period(row), 0):
+                open_until_ns[row.observer] = _next_time(self._run_ends_ns, row.at_ns)
+                if faults.cover(_name(row), _period(row), late_ns=0):
                     continue
                 if not groups or not 0 <= row.at_ns - groups[-1][0].at_ns <= _TOGETHER_NS:
                     groups.append([])
                 groups[-1].append(row)
+
         for group in groups:
-            first = group[0]
             until_ns = max(
-                min(_next(back_ns[row.observer], row.at_ns), _next(self._ends_ns, row.at_ns)) for row in group
+                min(_next_time(back_ns[row.observer], row.at_ns), _next_time(self._run_ends_ns, row.at_ns))
+                for row in group
             )
-            names = members_text(sorted_names({_name(row) for row in group}))
-            verb = "could not connect" if first.type == "connection_failed" else "lost its connection"
-            row = replace(
-                first,
-                severity=Severity.WARNING,
-                nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
-                subject=one_line(f"Helios Desktop {verb} to {names}{'' if first.rest.startswith('(') else '.'}"),
-            )
-            yield replace(row, is_lasting=is_live) if until_ns == _NO_END else self._cut_off(_with_end(row, until_ns))
+            row = _disconnection_row(group)
+            if until_ns == _NO_END:
+                yield replace(row, is_lasting=is_live)
+            else:
+                yield self._cut_off(_with_end(row, until_ns))
 
     def _cut_off(self, row: Row) -> Row:
         """Mark the end of a period as unknown if it is only the end of a run."""
-        return _without_end(row) if row.end_ns in self._ends_ns else row
+        return _without_end(row) if row.end_ns in self._run_ends_ns else row
 
 
 def _name(row: Row) -> str:
     return row.nodes[0] if row.nodes else row.observer
+
+
+def _disconnection_row(group: Sequence[Row]) -> Row:
+    """Merge the rows of connections that were lost together."""
+    first = group[0]
+    verb = "could not connect" if first.type == "connection_failed" else "lost its connection"
+    names = members_text(sorted_names({_name(row) for row in group}))
+    full_stop = "" if first.rest.startswith("(") else "."
+    return replace(
+        first,
+        severity=Severity.WARNING,
+        nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
+        subject=one_line(f"Helios Desktop {verb} to {names}{full_stop}"),
+    )
 
 
 def _repeated_wins(wins: Iterable[Row]) -> set[str]:
@@ -332,7 +374,7 @@ def _repeated_wins(wins: Iterable[Row]) -> set[str]:
     return {row.key for before, row in pairs if before.nodes == row.nodes and before.term in (None, row.term)}
 
 
-def _next(times_ns: Sequence[int], at_ns: int) -> int:
+def _next_time(times_ns: Sequence[int], at_ns: int) -> int:
     """Return the first of the sorted times from `at_ns` on."""
     place = bisect_right(times_ns, at_ns - 1)
     return times_ns[place] if place < len(times_ns) else _NO_END
@@ -340,23 +382,23 @@ def _next(times_ns: Sequence[int], at_ns: int) -> int:
 
 def _leaves_nobody(row: Row) -> bool:
     """Return whether the row says that no member ran, so that there could be no data."""
-    fault = row.fault
-    votes = row.incident and row.incident.votes
-    return bool(fault and fault.cause == "stopped" and not fault.is_probable and votes and not votes.left)
+    if row.fault is None or row.incident is None or row.incident.votes is None:
+        return False
+    return row.fault.cause == "stopped" and not row.fault.is_probable and not row.incident.votes.left
 
 
-def _rising(state: ClusterState | None) -> dict[LatencyRise, int]:
+def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:
     """Return the rises that last, each with the time of its last value."""
-    levels = (
-        level for observer in (state.observers.values() if state else ()) for level in observer.latency_levels.values()
-    )
+    if state is None:
+        return {}
+    levels = (level for observer in state.observers.values() for level in observer.latency_levels.values())
     return {level.rise: level.last_ns for level in levels if level.rise}
 
 
 def _latency_rises(
     events: Iterable[tuple[Row, Fact]], lasting: Collection[LatencyRise], cut_ns: Mapping[LatencyRise, int]
 ) -> Iterator[tuple[str, Row]]:
-    """Yield one row per rise, after the key of the row that it replaces: that of the message with the peak."""
+    """Yield (key of the replaced row, new row) per rise. It replaces the row of the message with the peak."""
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}
     for row, body in events:
@@ -365,22 +407,27 @@ def _latency_rises(
             latest[key] = body
             if body.until_ns is None:
                 peaks[key] = row
+
     for name, peak in peaks.items():
         rise = latest[name]
         row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in lasting)
         row = _with_end(row, rise.until_ns or cut_ns.get(rise, peak.at_ns))
         if not (rise.is_end_seen or row.is_lasting):
-            row = replace(_without_end(row), rest=END_UNKNOWN, duration=row.duration and f"> {row.duration}")
+            duration = f"> {row.duration}" if row.duration else ""
+            row = replace(_without_end(row), rest=END_UNKNOWN, duration=duration)
         yield peak.key, row
 
 
 def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:
     """Yield one row for the subscriptions that the user turned off or on together."""
-    switched: dict[tuple[str, int], tuple[Row, list[str]]] = {}
+    switches: dict[tuple[str, int], tuple[Row, list[str]]] = {}
     for row, body in events:
         if row.type == "subscription" and isinstance(body, Gap) and body.topic is not None:
-            key = "off" if body.until_ns is None else "on", row.at_ns
-            switched.setdefault(key, (row, []))[1].append(SUBSCRIPTIONS[body.topic].name)
-    for (word, _at_ns), (row, names) in switched.items():
-        what = "all" if len(names) == len(SUBSCRIPTIONS) else names_text(names)
-        yield replace(row, subject=f"Subscription{'s' if names[1:] else ''} turned {word}: {what}.", nodes=())
+            word = "off" if body.until_ns is None else "on"
+            _first_row, names = switches.setdefault((word, row.at_ns), (row, []))
+            names.append(SUBSCRIPTIONS[body.topic].name)
+
+    for (word, _at_ns), (row, names) in switches.items():
+        topics = "all" if len(names) == len(SUBSCRIPTIONS) else names_text(names)
+        noun = "Subscriptions" if len(names) > 1 else "Subscription"
+        yield replace(row, subject=f"{noun} turned {word}: {topics}.", nodes=())

@@ -51,6 +51,7 @@ MAX_EVIDENCE: Final = 4
 _COMMITS: Final = "commit_rate"
 _BETWEEN_MEMBERS: Final = ("lag", "latency", "round_trip")
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
+"""As evidence, these rank after the clues of the main cause (0) and those of other causes (1)."""
 _OUTAGE_CLUES: Final = frozenset({"silent_quorum", "no_quorum_seen"})
 
 
@@ -139,14 +140,16 @@ class IncidentDescription:
     @property
     def text(self) -> str:
         """The whole description as plain text, for a chat or a ticket."""
+        steps = [f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps]
+        marks = [f"{time_text(mark.at_ns, self.zone)} {_joined(mark.what, mark.more)}" for mark in self.marks]
+        evidence = [f"{_joined(line.what, line.more)}\n    {line.citation}".rstrip() for line in self.evidence]
         sections = {
             "Impact on writes": [_joined(*self.impact)],
-            "What to do": [
-                f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps
-            ],
-            "What happened": [f"{time_text(at_ns, self.zone)} {_joined(*texts)}" for at_ns, *texts in self.marks],
-            "Evidence": [f"{_joined(line.what, line.more)}\n    {line.citation}".rstrip() for line in self.evidence],
+            "What to do": steps,
+            "What happened": marks,
+            "Evidence": evidence,
         }
+
         parts = [f"{_joined(self.title, self.duration)}\n{self.period}"]
         parts += ("\n- ".join([heading, *lines]) for heading, lines in sections.items() if lines)
         return "\n\n".join(filter(None, [*parts, self.why])) + "\n"
@@ -170,35 +173,43 @@ def describe_incident(
         elections: The result of `Timeline.elections`. Those of the incident are among its marks.
     """
     incident = _latest_version(incident, state)
-    is_open = any(incident is known for known in state.open_incidents)
-    since_ns = incident.since_ns
-    over_ns = incident.over_ns
-    is_lasting = is_open and over_ns is None
-    until_ns = max(since_ns, state.now_ns) if is_lasting else incident.lasted_until_ns(last_ns or since_ns)
-    margin_ns = max(until_ns - since_ns, (MIN_RANGE_NS - (until_ns - since_ns)) // 2)
+    is_open = any(incident is open_incident for open_incident in state.open_incidents)
+    is_lasting = is_open and incident.over_ns is None
     rule = RULES.get(incident.cause)
-    title = (incident.title.present if is_lasting else incident.title.past).removesuffix(f" ({incident.main.detail})")
-    steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
     parts = parts_of([fault for fault in incident.faults if fault.cause in RULES])
+
+    since_ns = incident.since_ns
+    last_ns = last_ns or since_ns
+    until_ns = max(since_ns, state.now_ns) if is_lasting else incident.lasted_until_ns(last_ns)
+    length_ns = until_ns - since_ns
+    margin_ns = max(length_ns, (MIN_RANGE_NS - length_ns) // 2)
+
+    title = incident.title.present if is_lasting else incident.title.past
+    title = title.removesuffix(f" ({incident.main.detail})")
     has_end = rule is None or rule.has_end or len(parts) > 1
     has_duration = has_end and _has_own_duration(incident, parts)
-    impact = _present_impact(incident, state, zone) if is_lasting else None
+    over_ns = incident.over_ns if has_end or incident.worst_outage else None
+    period = _period(incident, over_ns, zone) + _status(incident, is_open=is_open)
+    if is_lasting and has_end:
+        period = f"Since {period}"
+
+    steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
+    quorum_steps = advice.quorum_steps(state) if is_lasting and incident.outage else ()
+    present_impact = _present_impact(incident, state, zone) if is_lasting else None
+    row = incident_row(incident, until_ns if is_open else last_ns, is_open=is_open)
+
     return IncidentDescription(
         incident=incident,
         title=capitalized(title, *incident.nodes),
         duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
-        period=("Since " if is_lasting and has_end else "")
-        + _period(incident, over_ns if has_end or incident.worst_outage else None, zone)
-        + _status(incident, is_open=is_open),
+        period=period,
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
         why="" if rule is None else _why(incident, rule, state.noun, is_lasting=is_lasting),
-        impact=impact or _impact(incident, until_ns - since_ns, is_lasting=is_lasting),
-        marks=_marks(
-            incident_row(incident, until_ns if is_open else last_ns or since_ns, is_open=is_open), elections, zone
-        ),
+        impact=present_impact or _impact(incident, length_ns, is_lasting=is_lasting),
+        marks=_marks(row, elections, zone),
         evidence=_evidence(incident, state, zone),
-        steps=(*steps[:1], *(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps[1:]),
+        steps=(*steps[:1], *quorum_steps, *steps[1:]),
         graphs=() if incident.is_logged else _graphs(incident, parts, state),
         is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
         zone=zone,
@@ -207,29 +218,23 @@ def describe_incident(
 
 def _latest_version(incident: Incident, state: ClusterState) -> Incident:
     """Return the incident with what the state knows beyond its last event."""
-    for known in state.open_incidents:
-        if known.key == incident.key and incident.until_ns is None:
-            return known
+    for open_incident in state.open_incidents:
+        if open_incident.key == incident.key and incident.until_ns is None:
+            return open_incident
     outage = incident.outage
     if outage is None or outage.ended_ns is not None:
         return incident
+
     # No event says that an outage goes on, but the graphs show it.
     versions = [outage, *(other for other in state.outages[-100:] if other.began_ns == outage.began_ns)]
-    longer = replace(outage, lasted_until_ns=max(version.lasted_until_ns for version in versions))
-    return replace(incident, outages=tuple(longer if own is outage else own for own in incident.outages))
+    longer_outage = replace(outage, lasted_until_ns=max(version.lasted_until_ns for version in versions))
+    return replace(incident, outages=tuple(longer_outage if other is outage else other for other in incident.outages))
 
 
 def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
     """An outage has one duration, which is that of the impact. Several faults have theirs in the timeline."""
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     return len(parts) <= 1 and not (is_outage or incident.is_countdown)
-
-
-def _words(part: Part, noun: str) -> dict[str, str]:
-    nodes = nodes_of(part)
-    main = max(part, key=lambda fault: fault.weight)
-    who = {0: "the cluster", 1: "the leader" if main.was_leader else f"the {noun}"}.get(len(nodes), f"the {noun}s")
-    return sentence_words(nodes, main.detail, is_probable=main.is_probable) | {"who": who}
 
 
 # --- Header -----------------------------------------------------------------------------------------------------------
@@ -242,18 +247,22 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
     length = length_text(since_ns, until_ns)
     if not is_lasting:
         return f"for at least {length}"
+
     # "for" cannot follow a title in the present tense.
-    length = length if incident.is_begin_seen else f"at least {length}"
-    return (
-        f"(on and off, {length} so far)" if any(fault.until_ns for fault in incident.faults) else f"({length} so far)"
-    )
+    if not incident.is_begin_seen:
+        length = f"at least {length}"
+    if any(fault.until_ns for fault in incident.faults):
+        return f"(on and off, {length} so far)"
+    return f"({length} so far)"
 
 
 def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
     since_ns = incident.since_ns
-    day = day_text(incident.since_ns, zone)
+    day = day_text(since_ns, zone)
     if over_ns is not None:
-        over_ns = max([over_ns, *(outage.ended_ns or 0 for outage in incident.outages if outage.is_harmful)])
+        outage_ends_ns = (outage.ended_ns for outage in incident.outages if outage.is_harmful)
+        over_ns = max([over_ns, *filter(None, outage_ends_ns)])
+
     if over_ns is None or over_ns // NS == since_ns // NS:
         return f"{day}, {time_text(since_ns, zone, with_zone=True)}."
     end_day = "" if day_text(over_ns, zone) == day else f"{day_text(over_ns, zone)}, "
@@ -273,23 +282,44 @@ def _status(incident: Incident, *, is_open: bool) -> str:
 # --- Panel ------------------------------------------------------------------------------------------------------------
 
 
+def _explanation(incident: Incident, main_faults: Part, rule: Rule, noun: str) -> str:
+    """Return the rule's sentence about the cause, with its placeholders filled in."""
+    nodes = nodes_of(main_faults)
+    worst_fault = max(main_faults, key=lambda fault: fault.weight)
+
+    words = sentence_words(nodes, worst_fault.detail, is_probable=worst_fault.is_probable)
+    if not nodes:
+        who = "the cluster"
+    elif nodes != incident.nodes:
+        who = words["nodes"]  # other members had faults too, so only names are unambiguous
+    elif len(nodes) > 1:
+        who = f"the {noun}s"
+    elif worst_fault.was_leader:
+        who = "the leader"
+    else:
+        who = f"the {noun}"
+
+    template = with_noun(rule.variant(incident.clues, nodes).why or rule.why, noun)
+    return as_sentence(template.format_map(words | {"who": who}), *nodes)
+
+
 def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
-    part = incident.alike(incident.main)
-    words = _words(part, noun)
-    nodes = nodes_of(part)
-    if nodes and nodes != incident.nodes:
-        words["who"] = words["nodes"]
-    why = as_sentence(with_noun(rule.variant(incident.clues, nodes).why or rule.why, noun).format_map(words), *nodes)
-    votes = incident.votes
-    outage = incident.outage
+    main_faults = incident.alike(incident.main)
+    why = _explanation(incident, main_faults, rule, noun)
+
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
+    # A member that was only silent may have voted all along.
+    votes = incident.votes
     is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
-    is_loss = is_loss and incident.cause != "silent"  # such a member may have voted all along
-    if votes is not None and is_loss and votes.left < votes.quorum and (outage is None or outage.is_proved):
-        cause = "That" if len(part) == len(incident.faults) else "At their worst, the faults"
+    if votes is None or not is_loss or incident.cause == "silent":
+        return why
+
+    outage = incident.outage
+    if votes.left < votes.quorum and (outage is None or outage.is_proved):
+        cause = "That" if len(main_faults) == len(incident.faults) else "At their worst, the faults"
         return f"{why} {cause} left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
-    was_close = votes is not None and votes.left == votes.quorum < votes.voters
-    if is_loss and was_close and not (outage or incident.saw_outage or is_lasting):
+    was_close = votes.left == votes.quorum < votes.voters
+    if was_close and not (outage or incident.saw_outage or is_lasting):
         return f"{why} One more failure would have stopped writes."
     return why
 
@@ -297,39 +327,51 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
 def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
     """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
     outage = incident.outage
-    votes = state.health.votes
     if outage is None or incident.is_logged or outage.may_be_over:
         return None
     if outage.ended_ns is not None:
         return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
-    since = f"since {time_text(outage.began_ns[1], zone)}{'' if outage.is_begin_seen else ' or earlier'}"
-    observed = f"{capitalized(outage.observed_text, *outage.observed)} {'have' if outage.observed[1:] else 'has'}"
+
+    since = f"since {time_text(outage.began_ns[1], zone)}"
+    if not outage.is_begin_seen:
+        since += " or earlier"
+    who = capitalized(outage.observed_text, *outage.observed)
+    has = "have" if len(outage.observed) > 1 else "has"
     if outage.certainty is Certainty.LOCAL:
-        return Statement(f"{observed} been unable to write {since}.", "It is unknown whether the others can write.")
+        return Statement(f"{who} {has} been unable to write {since}.", "It is unknown whether the others can write.")
+
+    votes = state.health.votes
     quorum = "" if votes is None else f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
     if outage.is_probable:
-        return Statement(f"Writes have probably been stopped {since}.", f"{observed} committed nothing, and {quorum}.")
+        return Statement(f"Writes have probably been stopped {since}.", f"{who} {has} committed nothing, and {quorum}.")
     lacks_quorum = votes is not None and votes.left < votes.quorum
     return Statement(f"Writes have been {outage.verb} {since}.", as_sentence(quorum) if lacks_quorum else "")
 
 
 def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
     outage = incident.outage
-    parts = []
+    phases = []
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
-        slow_ns = next((clue.at_ns for clue in incident.clues if clue.cause == "slow_writes"), 0)
+        slow_since_ns = next((clue.at_ns for clue in incident.clues if clue.cause == "slow_writes"), 0)
         slow = "slow or failing" if incident.has_failed_writes else "slow"
-        # Only the seconds count in which it was proved, and the proof takes some.
-        parts.append((slow_ns, f"{slow} for at least {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
+        # This is a minimum: slowness counts only once it is proved, and that takes a few seconds.
+        proved_ns = min(incident.slow_s * NS, max(NS, length_ns))
+        phases.append((slow_since_ns, f"{slow} for at least {age_text(proved_ns)}"))
+
     if outage is not None:
-        verb = outage.verb if outage.has_minimum or outage.is_lasting else "possibly paused"
+        if incident.is_logged and outage.is_leaderless:
+            verb = "no leader"
+        elif outage.has_minimum or outage.is_lasting:
+            verb = outage.verb
+        else:
+            verb = "possibly paused"
         where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
-        verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
-        parts.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
+        phases.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
         return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
-    if parts:
-        what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
+
+    if phases:
+        what = as_sentence(", then ".join(text for _at_ns, text in sorted(phases)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident))
     return _unmeasured_impact(incident, is_lasting=is_lasting)
 
@@ -338,6 +380,7 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
     """Return what can be said if writes were seen neither to stop nor to be slow."""
     votes = incident.votes
     is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
+
     if incident.withdrawn_outages:
         return Statement("Unknown.", WITHDRAWAL)
     if incident.cause == "stopped" and not incident.main.is_probable and votes is not None and not votes.left:
@@ -347,10 +390,8 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
     if incident.is_logged:
         return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
     if not incident.wrote:
-        return Statement(
-            "Unknown.",
-            f"No write {'has been' if is_lasting else 'was'} seen during this period." if is_complete else "",
-        )
+        reason = f"No write {'has been' if is_lasting else 'was'} seen during this period."
+        return Statement("Unknown.", reason if is_complete else "")
     return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
 
 
@@ -385,32 +426,37 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
     return "The cluster had no leader." if outage.has_minimum else "The reports do not show how long the election took."
 
 
-def _marks(known: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
+def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
     """Return the timeline's rows of an incident and of its elections, and the moments that its rules have marked."""
-    incident = known.incident
+    incident = record.incident
     since_ns = min([incident.since_ns, *(outage.began_ns[0] for outage in incident.outages)])
-    until_ns = (incident.over_ns or known.last_ns) + TOGETHER_NS
-    rows = [row for row in rows_of_incident(known) if row.kind is not RowKind.STEPS]
+    until_ns = (incident.over_ns or record.last_ns) + TOGETHER_NS
+
+    rows = [row for row in rows_of_incident(record) if row.kind is not RowKind.STEPS]
     if incident.topic == HEALTH:
         rows += (row for row in elections if since_ns <= row.at_ns <= until_ns)
     groups = most_important(group_repeats(rows, zone), MAX_MARKS)
     marks = [TimelineMark(row.at_ns, row.subject, row.rest) for row, _rows in groups]
-    marked = {clue.mark: clue.at_ns for clue in incident.clues if clue.mark and clue.kind != ELECTED_CLUE}
-    marks += (TimelineMark(max(incident.since_ns, at_ns), f"{text}.") for text, at_ns in marked.items())
+
+    times_by_text = {clue.mark: clue.at_ns for clue in incident.clues if clue.mark and clue.kind != ELECTED_CLUE}
+    marks += (TimelineMark(max(incident.since_ns, at_ns), f"{text}.") for text, at_ns in times_by_text.items())
     return tuple(sorted(marks, key=lambda mark: mark.at_ns))
 
 
-def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
-    """Return the most relevant clues, oldest first. Those of other effects are left out: the impact has them."""
+def _relevant_clues(incident: Incident) -> list[Clue]:
+    """Return the clues to show, the most relevant first. Those of other effects are left out: the impact has them."""
     causes = {fault.cause for fault in incident.faults}
     symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
     kinds = {(clue.kind, clue.node) for clue in incident.clues}
 
     def order(clue: Clue) -> tuple[int, int]:
-        return _GENERAL_CLUES.get(clue.kind, int(clue.cause != incident.cause)), clue.at_ns
+        rank_of_cause = 0 if clue.cause == incident.cause else 1
+        return _GENERAL_CLUES.get(clue.kind, rank_of_cause), clue.at_ns
 
     def is_shown(clue: Clue) -> bool:
-        if clue.kind != ELECTED_CLUE and incident.nodes and clue.node not in ("", *incident.nodes):
+        if clue.kind == ELECTED_CLUE:
+            return True
+        if incident.nodes and clue.node not in ("", *incident.nodes):
             return False  # about a member that was suspected for a moment
         if clue.kind in _OUTAGE_CLUES:
             return clue.message is not None
@@ -420,27 +466,38 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
             return len(incident.faults) == 1 and (f"{incident.cause}:note", clue.node) not in kinds
         # Without a message, a note only repeats the title.
         is_new = clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
-        return clue.kind == ELECTED_CLUE or (clue.cause in causes | symptoms and is_new)
+        return clue.cause in causes | symptoms and is_new
 
-    alike: dict[str, list[Clue]] = {}
-    for clue in sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order):
-        alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
-    lines: list[tuple[int, EvidenceLine]] = []
-    for first, *others in alike.values():
+    return sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order)
+
+
+def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
+    """Return the most relevant clues, oldest first. Clues that differ only in their member share a line."""
+    clues_by_text: dict[str, list[Clue]] = {}
+    for clue in _relevant_clues(incident):
+        clues_by_text.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
+
+    candidates: list[tuple[int, EvidenceLine]] = []
+    for first, *others in clues_by_text.values():
         at_ns = first.at_ns if first.message is None else first.message.received_ns
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
         if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
             is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
             when = "" if is_together else ", at another time"
             more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()
+
+        source = _source(first.message, state)
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
-        line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message, quote)
-        if not (line.quote and any(evidence_line.source == line.source for _at_ns, evidence_line in lines)):
-            lines.append((at_ns, line))
-    shown: list[EvidenceLine] = []
-    for _at_ns, line in sorted(lines[: MAX_EVIDENCE + len(causes) - 1], key=lambda item: item[0]):
-        shown.append(line._replace(more="") if any(earlier.more == line.more for earlier in shown) else line)
-    return tuple(shown)
+        if quote and any(line.source == source for _at_ns, line in candidates):
+            continue  # each log line is quoted only once
+        candidates.append((at_ns, EvidenceLine(what + stop.strip(), more, source, first.message, quote)))
+
+    further_causes = len({fault.cause for fault in incident.faults}) - 1
+    lines: list[EvidenceLine] = []
+    for _at_ns, line in sorted(candidates[: MAX_EVIDENCE + further_causes], key=lambda item: item[0]):
+        is_repeat = any(earlier.more == line.more for earlier in lines)
+        lines.append(line._replace(more="") if is_repeat else line)
+    return tuple(lines)
 
 
 def _source(message: Observation | None, state: ClusterState) -> str:
@@ -448,19 +505,25 @@ def _source(message: Observation | None, state: ClusterState) -> str:
         return ""
     if message.kind is Kind.LOG:
         return message.source
+
     observer = state.observers.get(message.observer)
-    what = message.source.rpartition(" ")[2] or ("connection" if message.kind is Kind.CONNECTION else "message")
-    return f"{what} of {(observer and observer.node) or message.observer}"
+    node = None if observer is None else observer.node
+    path = message.source.rpartition(" ")[2]
+    noun = "connection" if message.kind is Kind.CONNECTION else "message"
+    return f"{path or noun} of {node or message.observer}"
 
 
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
     """Return the graphs that the clues name, or else those of the rules. The last effect is on the commits."""
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):
-        named = {clue.graph for clue in incident.clues if clue.cause == rule.name}
-        declared = [graph.key if isinstance(graph, Graph) else graph for graph in rule.graphs]
-        keys += [key for key in declared if key in named] or declared
+        clue_keys = {clue.graph for clue in incident.clues if clue.cause == rule.name}
+        rule_keys = [graph.key if isinstance(graph, Graph) else graph for graph in rule.graphs]
+        keys += [key for key in rule_keys if key in clue_keys] or rule_keys
     if not keys and any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         keys = ["term"]
-    left_out = {_COMMITS, *(_BETWEEN_MEMBERS if len(state.members) == 1 else ())}
+
+    left_out = {_COMMITS}
+    if len(state.members) == 1:
+        left_out.update(_BETWEEN_MEMBERS)
     return (*(key for key in dict.fromkeys(keys) if key not in left_out), _COMMITS)

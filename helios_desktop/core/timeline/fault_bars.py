@@ -42,16 +42,18 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
             groups.append([])
         groups[-1].append(row)
         end_ns = max(end_ns, math.inf if row.is_lasting else row.until_ns)
-    return [
-        FaultBar(
-            since_ns=rows[0].at_ns,
-            until_ns=None if any(row.is_lasting for row in rows) else max(row.until_ns for row in rows),
-            label=_label(rows),
-            is_critical=any(row.severity is Severity.CRITICAL or row.is_loss for row in rows),
-            rows=rows,
-        )
-        for rows in groups
-    ]
+    return [_bar(rows) for rows in groups]
+
+
+def _bar(rows: Sequence[Row]) -> FaultBar:
+    is_lasting = any(row.is_lasting for row in rows)
+    return FaultBar(
+        since_ns=rows[0].at_ns,
+        until_ns=None if is_lasting else max(row.until_ns for row in rows),
+        label=_label(rows),
+        is_critical=any(row.severity is Severity.CRITICAL or row.is_loss for row in rows),
+        rows=rows,
+    )
 
 
 def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:

@@ -49,6 +49,7 @@ def parse_filter(text: str) -> EventFilter:
     pattern = ""
     names: dict[tuple[str, bool], frozenset[str]] = {}
     times: dict[str, int] = {}
+
     for token in _TOKEN.finditer(text):
         if _NOT_EXCLUDABLE.fullmatch(token[0]):
             raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
@@ -66,12 +67,13 @@ def parse_filter(text: str) -> EventFilter:
             if key in ("since", "until"):
                 times[key] = _parse_time(key, values[0])
                 continue
-            found = frozenset(values)
+            new_names = frozenset(values)
             if key == "topic":
                 topics = (Topic(_parse_name("topic", value, list(Topic))) for value in values)
                 key = "type"
-                found = frozenset().union(*map(types_of, topics))
-            names[key, is_hidden] = names.get((key, is_hidden), frozenset()) | found
+                new_names = frozenset().union(*map(types_of, topics))
+            names[key, is_hidden] = names.get((key, is_hidden), frozenset()) | new_names
+
     severities = _severities(names)
     event_filter = EventFilter(
         types=names.get(("type", False)),
@@ -87,7 +89,7 @@ def parse_filter(text: str) -> EventFilter:
         since_ns=times.get("since"),
         until_ns=times.get("until"),
     )
-    TextMatcher(event_filter)
+    TextMatcher(event_filter)  # raises if the regular expression is invalid
     return event_filter
 
 
@@ -128,17 +130,21 @@ def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]
         The whole text for each completion, not only the last word.
     """
     before, space, last = text.rpartition(" ")
-    sign, word = ("-", last[1:]) if last.startswith("-") else ("", last)
+    sign = "-" if last.startswith("-") else ""
+    word = last.removeprefix("-")
     key, colon, typed = word.partition(":")
     if not colon:
         # One letter is more often a unit, as in “2 s”, than the beginning of a key.
-        return [f"{before}{space}{sign}{name}:" for name in KEYS if len(word) > 1 and name.startswith(word)]
+        if len(word) < 2:
+            return []
+        return [f"{before}{space}{sign}{name}:" for name in KEYS if name.startswith(word)]
+
     listed, comma, part = typed.rpartition(",")
     start = f"{before}{space}{sign}{key}:{listed}{comma}"
-    known: Mapping[str, Iterable[str]] = {"type": EVENT_TYPES, "severity": _SEVERITIES, "topic": Topic, **values}
+    choices: Mapping[str, Iterable[str]] = {"type": EVENT_TYPES, "severity": _SEVERITIES, "topic": Topic, **values}
     return [
         start + _value(name)
-        for name in sorted(known.get(key, ()))
+        for name in sorted(choices.get(key, ()))
         if name.lower().startswith(part.lower()) and name != part
     ]
 

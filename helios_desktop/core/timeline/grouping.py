@@ -23,7 +23,7 @@ REPEAT_NS: Final = 300 * NS
 _ELECTION_NS: Final = 30 * NS
 """The longest pause between two changes of role in one election: several times the usual election timeouts."""
 _MAX_UNBUNDLED: Final = 100_000
-"""More than a day with an error every second. A shorter time range shows the rest."""
+"""This is enough for more than a day with an error every second. A shorter time range shows the rest."""
 LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})
 
 
@@ -93,32 +93,44 @@ def most_important(groups: Iterable[RowGroup], limit: int) -> list[RowGroup]:
 def _groups(rows: Iterable[Row]) -> list[list[Row]]:
     groups: list[list[Row]] = []
     latest: dict[object, list[Row]] = {}
-    previous = winner = None
+    previous = None
+    winner = None
     for row in rows:
-        subject: object = (
-            row.kind if row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS} else (row.kind, row.nodes, row.text)
-        )
-        subject = row.subject if row.is_unread else subject
+        if row.is_unread:
+            subject: object = row.subject
+        elif row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS}:
+            subject = row.kind
+        else:
+            subject = row.kind, row.nodes, row.text
+
         if subject not in latest or not _continues(row, latest[subject][-1], previous, winner):
             groups.append([])
             latest[subject] = groups[-1]
-            winner = None if row.kind is RowKind.ELECTIONS else winner
+            if row.kind is RowKind.ELECTIONS:
+                winner = None
         latest[subject].append(row)
+
         if row.kind in LANDMARKS:
             latest.pop(RowKind.SNAPSHOTS, None)
         previous = row
-        winner = row if row.is_election else winner
+        if row.is_election:
+            winner = row
     return groups
 
 
 def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
     """Move each row that only says that writes may have paused into the election of that time, if one is listed."""
-    won = [(row.at_ns, group) for group in groups for row in group if row.is_election]
+    wins = [(row.at_ns, group) for group in groups for row in group if row.is_election]
     for group in [group for group in groups if group[0].type == "pause"]:
-        if (outage := group[0].outage) is not None and outage.ended_ns is not None and not outage.has_minimum:
-            place = bisect_left(won, outage.began_ns[0], key=itemgetter(0))
-            if place < len(won) and won[place][0] <= outage.ended_ns + STATUS_PERIOD_NS:
-                insort(won[place][1], group.pop(), key=attrgetter("position"))
+        outage = group[0].outage
+        if outage is None or outage.ended_ns is None or outage.has_minimum:
+            continue
+
+        place = bisect_left(wins, outage.began_ns[0], key=itemgetter(0))
+        if place < len(wins):
+            won_ns, election = wins[place]
+            if won_ns <= outage.ended_ns + STATUS_PERIOD_NS:
+                insort(election, group.pop(), key=attrgetter("position"))
     return list(filter(None, groups))
 
 
@@ -149,10 +161,12 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     first = rows[0]
     if len(rows) == 1:
         return _with_end(first, zone)
+
     nodes = tuple(sorted_names({node for row in rows for node in row.nodes}))
     until = f"until {time_text(rows[-1].at_ns, zone)}"
     main = next((row for row in rows if row.is_election), first)
     row = replace(main, key=f"group {first.key}", nodes=nodes, repeats=b"")
+
     if row.kind is RowKind.SNAPSHOTS:
         rest = f"of {members_text(nodes)}, {until}" if nodes else until
         return replace(row, subject=count_text(len(rows), "snapshot"), rest=rest)
@@ -165,6 +179,7 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
         # Without a winner, the last change says how things stand.
         more = f"the last of {count_text(len(rows))} changes of role {until}"
         return replace(row, subject=rows[-1].subject, rest=f"{rows[-1].rest} ({more})".lstrip())
+
     is_cut = first.at_ns < whole_from_ns and not (row.kind is RowKind.ERRORS or row.is_unread)
     times = ("at least " if is_cut else "") + count_text(sum(inner.count for inner in rows), "time")
     if row.subject.endswith(":"):  # a long error is cut from its end, so the count comes first

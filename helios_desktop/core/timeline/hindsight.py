@@ -29,7 +29,7 @@ from helios_desktop.core.model.health import (
     Silence,
     Writes,
 )
-from helios_desktop.core.model.incident import Certainty, Fault, Incident, Outage, nodes_of
+from helios_desktop.core.model.incident import Certainty, Fault, Incident, nodes_of
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
@@ -79,36 +79,44 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
     troubles = sorted(filter(is_trouble, rows), key=_importance, reverse=True)
     faults = [row.fault for row in troubles if row.fault]
     members = {node: _member(recorded.members.get(node) or MemberHealth(node), troubles) for node in state.nodes}
-    near = (row for row in periods if row.outage and _may_cover(row, row.outage, at_ns))
-    outage = max(near, key=lambda row: row.covers(at_ns), default=None)
+    outage_rows = (row for row in periods if _may_be_outage_at(row, at_ns))
+    outage_row = max(outage_rows, key=lambda row: row.covers(at_ns), default=None)
+
     is_connected = any(observer.connection.phase in RECEIVING for observer in state.observers.values())
-    is_unseen = any(row.type in _UNSEEN or (row.type in _DISCONNECTED and not is_connected) for row in rows)
+    unseen_types = _UNSEEN if is_connected else _UNSEEN | _DISCONNECTED
+    is_unseen = any(row.type in unseen_types for row in rows)
     health = replace(
         ClusterHealth() if is_unseen else recorded,
         members=members,
         findings=tuple(map(_finding, faults)),
         reasons=tuple(member.reason for member in members.values() if member.reason),
     )
-    health = _with_writes(_with_leader(health, outage, at_ns, latest), outage, at_ns)
-    is_same = not outage and _lost(members.values()) == _lost(recorded.members.values())
+    health = _with_leader(health, outage_row, at_ns, latest)
+    health = _with_writes(health, outage_row, at_ns)
+
+    is_as_recorded = not outage_row and _lost_ids(members.values()) == _lost_ids(recorded.members.values())
     sentences = [f"{row.text.removesuffix('.')}." for row in rows if row.type in {*_UNSEEN, *_DISCONNECTED, _RISE}]
-    sentences.append(_consequence(health, health.tolerance if is_same else None))
+    sentences.append(_consequence(health, health.tolerance if is_as_recorded else None))
+
     if not troubles:
         health = _without_trouble(health, state, is_unseen=is_unseen)
         is_high = any(row.type == _RISE for row in rows)
-        lingering = _lingering(periods, at_ns)
-        if health.level is Health.HEALTHY and (is_high or lingering):
+        recent_faults = _lingering(periods, at_ns)
+        if health.level is Health.HEALTHY and (is_high or recent_faults):
             headline = "Latency was high" if is_high else "The cluster had just recovered"
             health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
-        earlier = (f"{text} until a few seconds earlier." for text in _named(lingering))
-        return Hindsight(replace(health, detail=" ".join([*earlier, *sentences])))
-    main = troubles[0]
-    (headline, *others) = list(_named(faults)) or [health.writes_text.removesuffix(".")]
+        recent_sentences = (f"{text} until a few seconds earlier." for text in _fault_phrases(recent_faults))
+        return Hindsight(replace(health, detail=" ".join([*recent_sentences, *sentences])))
+
+    headline, *other_faults = list(_fault_phrases(faults)) or [health.writes_text.removesuffix(".")]
     level = _LEVELS.get(max(row.severity for row in troubles), Health.DEGRADED)
-    detail = " ".join([*(f"{other}." for other in others), *sentences])
-    duration = main.duration and f"for {main.duration}{' so far' if main.is_lasting else ''}"
+    detail = " ".join([f"{text}." for text in other_faults] + sentences)
     health = replace(health, level=level, headline=headline, detail=detail, is_partial=False)
-    return Hindsight(health, duration, main.incident)
+
+    main_row = troubles[0]
+    so_far = " so far" if main_row.is_lasting else ""
+    duration = f"for {main_row.duration}{so_far}" if main_row.duration else ""
+    return Hindsight(health, duration, main_row.incident)
 
 
 def is_trouble(row: Row) -> bool:
@@ -124,26 +132,31 @@ def _importance(row: Row) -> tuple[bool, Severity, bool, int]:
     return row.fault is not None, row.severity, row.is_loss, row.at_ns
 
 
-def _may_cover(row: Row, outage: Outage, at_ns: int) -> bool:
-    return row.covers(at_ns) or outage.began_ns[0] <= at_ns < (outage.ended_ns or row.until_ns)
+def _may_be_outage_at(row: Row, at_ns: int) -> bool:
+    """Return whether the row is an outage that covers a time, if its uncertain beginning and end are included."""
+    if row.outage is None:
+        return False
+    return row.covers(at_ns) or row.outage.began_ns[0] <= at_ns < (row.outage.ended_ns or row.until_ns)
 
 
-def _lost(members: Iterable[MemberHealth]) -> set[str]:
+def _lost_ids(members: Iterable[MemberHealth]) -> set[str]:
     return {member.id for member in members if member.is_lost}
 
 
-def _named(faults: Sequence[Fault]) -> Iterator[str]:
+def _fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
     for part in parts_by_cause(faults):
         nodes = nodes_of(part)
         first = part[0]
-        unknown = f"{', '.join(nodes) or 'the cluster'}: {first.cause_text}"
-        # How it ended, and its figures, are in its row.
-        text = phrase([replace(fault, ending=None) for fault in part]) if first.cause in RULES else unknown
+        if first.cause in RULES:
+            # How a fault ended, and its figures, are left to its row.
+            text = phrase([replace(fault, ending=None) for fault in part])
+        else:
+            text = f"{', '.join(nodes) or 'the cluster'}: {first.cause_text}"
         yield capitalized(text.removesuffix(f" ({first.detail})"), *nodes)
 
 
 def _finding(fault: Fault) -> Finding:
-    (text,) = _named([fault])
+    (text,) = _fault_phrases([fault])
     label = rule_of([fault]).label if fault.cause in RULES else fault.cause_text
     return Finding(
         nodes=nodes_of([fault]),
@@ -156,21 +169,26 @@ def _finding(fault: Fault) -> Finding:
 
 
 def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
-    row = max(
-        (row for row in troubles if row.fault and row.fault.node == recorded.id),
-        key=attrgetter("is_loss"),
-        default=None,
-    )
-    if row is None or (fault := row.fault) is None:
+    own_rows = (row for row in troubles if row.fault and row.fault.node == recorded.id)
+    row = max(own_rows, key=attrgetter("is_loss"), default=None)
+    if row is None or row.fault is None:
         return MemberHealth(recorded.id) if recorded.is_lost else replace(recorded, label="")
+
+    fault = row.fault
     finding = _finding(fault)
     if not row.is_loss:
         is_back = recorded.is_lost and _scope(fault) is not Scope.CAUSE
         return replace(MemberHealth(recorded.id) if is_back else recorded, label=finding.label)
-    found = Reachability.PARTITIONED if fault.cause == "partitioned" else Reachability.UNREACHABLE
+
+    if fault.cause == "partitioned":
+        reachability = Reachability.PARTITIONED
+    elif recorded.is_lost:
+        reachability = recorded.reachability
+    else:
+        reachability = Reachability.UNREACHABLE
     return MemberHealth(
         recorded.id,
-        reachability=recorded.reachability if recorded.is_lost and fault.cause != "partitioned" else found,
+        reachability=reachability,
         reason=Reason(finding.text, finding.level, recorded.id),
         since_ns=fault.since_ns,
         label=finding.label,
@@ -181,44 +199,51 @@ def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
 
 
 def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: ClusterState) -> ClusterHealth:
-    """A leader was still believed for a while after it had gone."""
+    """Remove the recorded leader if it had already gone. The monitor still believed in it for a while."""
     outage = None if row is None else row.outage
     is_leaderless = outage is not None and outage.is_leaderless and not outage.had_leader
-    lane = leadership_at(latest, at_ns)
-    has_led = not is_leaderless if lane is None else lane.leader == health.leader
-    if health.leader and has_led and health.leader not in _lost(health.members.values()):
+    leadership = leadership_at(latest, at_ns)
+    has_led = not is_leaderless if leadership is None else leadership.leader == health.leader
+    if health.leader and has_led and health.leader not in _lost_ids(health.members.values()):
         return health
+
     is_inside = row is not None and row.kind is RowKind.OUTAGES and row.covers(at_ns)
     is_proved = is_leaderless and is_inside and outage is not None and outage.certainty is not Certainty.LOCAL
-    deposed = {
-        node: MemberHealth(node, label=old.label) for node, old in health.members.items() if old.role is Role.LEADER
+    former_leaders = {
+        node: MemberHealth(node, label=member.label)
+        for node, member in health.members.items()
+        if member.role is Role.LEADER
     }
-    return replace(health, leader=None, has_leader=False if is_proved else None, members={**health.members, **deposed})
+    return replace(
+        health, leader=None, has_leader=False if is_proved else None, members={**health.members, **former_leaders}
+    )
 
 
 def _with_writes(health: ClusterHealth, row: Row | None, at_ns: int) -> ClusterHealth:
-    if row is None or (outage := row.outage) is None:
+    if row is None or row.outage is None:
         writes = health.writes if health.writes in _WRITES else Writes.UNKNOWN
         return replace(health, writes=writes, writes_text=_WRITES[writes])
     if not (row.covers(at_ns) and is_trouble(row)):
         return replace(health, writes=Writes.UNKNOWN, writes_text="Writes may have paused.")
-    text = as_sentence(outage.past_effect, *outage.observed)
-    return replace(health, writes=Writes.STOPPED if outage.is_proved else Writes.UNKNOWN, writes_text=text)
+
+    writes = Writes.STOPPED if row.outage.is_proved else Writes.UNKNOWN
+    return replace(health, writes=writes, writes_text=as_sentence(row.outage.past_effect, *row.outage.observed))
 
 
 def _consequence(health: ClusterHealth, tolerance: int | None) -> str:
     text = health.writes_text
     if tolerance is not None and health.writes is not Writes.UNKNOWN:
-        more = "more " if _lost(health.members.values()) else ""
+        more = "more " if _lost_ids(health.members.values()) else ""
         spare = plural(tolerance, f"{more}failure") if tolerance else f"no {more}failures"
         text = f"{text[:-1]}, and the cluster could tolerate {spare}."
+
     if health.leader is not None:
         return f"{health.leader} was leader. {text}"
     return f"There was no leader. {text}" if health.has_leader is False else text
 
 
 def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: bool) -> ClusterHealth:
-    """It was only healthy if the reports of that time show that."""
+    """Set level and headline for a time without faults. It only counts as healthy if its reports show that."""
     is_whole = all(member.reachability is Reachability.REACHABLE for member in health.members.values())
     is_working = health.writes in (Writes.WORKING, Writes.IDLE)
     if is_whole and is_working and health.level is not Health.UNKNOWN:
@@ -232,8 +257,8 @@ def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: b
 
 def _lingering(periods: Sequence[Row], at_ns: int) -> list[Fault]:
     """Return the faults that are over at this time, but can still show as a spike in the graphs."""
-    ended = (row.fault for row in periods if row.fault and 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
-    return [fault for fault in ended if fault.cause in RULES and RULES[fault.cause].is_slowness]
+    recent_faults = (row.fault for row in periods if 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
+    return [fault for fault in recent_faults if fault and fault.cause in RULES and RULES[fault.cause].is_slowness]
 
 
 def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
@@ -245,21 +270,26 @@ def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     """
     within = within or EventFilter()
     periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]
-    unseen_ns, lost_ns = (
-        covered_ns(
-            (max(row.at_ns, within.since_ns or 0), min(row.until_ns, within.until_ns or row.until_ns))
-            for row in periods
-            if row.type in types
-        )
-        for types in (_UNSEEN, _DISCONNECTED)
-    )
-    lost, rises = (sum(row.type in types for row in periods) for types in (_DISCONNECTED, {_RISE}))
-    found = (
-        (unseen_ns >= NS, f"{NO_DATA_FOR} {age_text(unseen_ns)}"),
-        (lost, f"A connection was down {_times(lost)}" + (f", for {age_text(lost_ns)}" if lost_ns >= NS else "")),
-        (rises, f"Latency rose sharply {_times(rises)}"),
-    )
-    return [text for is_true, text in found if is_true]
+    headlines = []
+
+    unseen_ns = _time_within([row for row in periods if row.type in _UNSEEN], within)
+    if unseen_ns >= NS:
+        headlines.append(f"{NO_DATA_FOR} {age_text(unseen_ns)}")
+
+    if disconnections := [row for row in periods if row.type in _DISCONNECTED]:
+        down_ns = _time_within(disconnections, within)
+        duration = f", for {age_text(down_ns)}" if down_ns >= NS else ""
+        headlines.append(f"A connection was down {_times(len(disconnections))}{duration}")
+
+    if rise_count := sum(row.type == _RISE for row in periods):
+        headlines.append(f"Latency rose sharply {_times(rise_count)}")
+    return headlines
+
+
+def _time_within(rows: Iterable[Row], within: EventFilter) -> int:
+    """Return how many nanoseconds of the filter's time range the rows cover."""
+    since_ns = within.since_ns or 0
+    return covered_ns((max(row.at_ns, since_ns), min(row.until_ns, within.until_ns or row.until_ns)) for row in rows)
 
 
 def _times(count: int) -> str:

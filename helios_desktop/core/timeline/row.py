@@ -46,7 +46,7 @@ DEFAULT_KINDS: Final = ALL_KINDS - {RowKind.PERIODIC, RowKind.STEPS}
 CHIP_KINDS: Final = tuple(kind for kind in RowKind if kind not in {RowKind.NOTES, RowKind.OTHER, RowKind.STEPS})
 
 _REPEAT: Final = struct.Struct("qq")
-"""The time and the number of an event."""
+"""An entry of `Row.repeats` consists of the time and the number of an event."""
 _KINDS: Final = {
     "state_change": RowKind.ELECTIONS,
     "leader_change": RowKind.ELECTIONS,
@@ -129,7 +129,8 @@ class Row(Struct, frozen=True, kw_only=True):
 
     def unbundled(self) -> Iterator["Row"]:
         """Yield the rows that it stands for, oldest first. Of a message that was not understood, they lack the text."""
-        yield (first := replace(self, repeats=b""))
+        first = replace(self, repeats=b"")
+        yield first
         rest = "…" if self.is_unread else self.rest
         for at_ns, number in _REPEAT.iter_unpack(self.repeats):
             yield replace(first, key=f"event {number}", at_ns=at_ns, event=number, rest=rest)
@@ -181,17 +182,18 @@ class Row(Struct, frozen=True, kw_only=True):
         Raises:
             PatternError: The regular expression takes too long.
         """
-        is_named = any(
-            chosen.matches_names(node, self.observer) if self.event is not None else _has_node(chosen, node)
-            for node in self.nodes or ("",)
-        )
-        if not (
-            is_named
-            and (chosen.types is None or self.type in chosen.types)
-            and self.type not in chosen.hidden_types
-            and (chosen.severities is None or self.severity in chosen.severities)
-        ):
+        nodes = self.nodes or ("",)
+        if self.event is None:
+            is_named = any(_has_node(chosen, node) for node in nodes)
+        else:
+            is_named = any(chosen.matches_names(node, self.observer) for node in nodes)
+        if not is_named or self.type in chosen.hidden_types:
             return False
+        if chosen.types is not None and self.type not in chosen.types:
+            return False
+        if chosen.severities is not None and self.severity not in chosen.severities:
+            return False
+
         if matcher.is_empty:
             return True
         if event is not None:
@@ -205,7 +207,9 @@ class Row(Struct, frozen=True, kw_only=True):
 
 
 def _has_node(chosen: EventFilter, node: str) -> bool:
-    return not node or ((chosen.nodes is None or node in chosen.nodes) and node not in chosen.hidden_nodes)
+    if not node:
+        return True
+    return (chosen.nodes is None or node in chosen.nodes) and node not in chosen.hidden_nodes
 
 
 class Query(Struct, frozen=True):
@@ -250,6 +254,7 @@ def _is_new_leader(event: Event) -> bool:
 def event_row(number: int, event: Event) -> Row:
     """Return the row of an event, without regard to other events. `number` is its number in the event log."""
     subject, rest = change_sentence(event)
+    term = event.body.term if isinstance(event.body, StateChange | LeaderChange) else None
     return Row(
         key=f"event {number}",
         at_ns=event.at_ns,
@@ -261,7 +266,7 @@ def event_row(number: int, event: Event) -> Row:
         rest=rest,
         is_new_leader=_is_new_leader(event),
         is_unread=isinstance(event.body, Unknown | Malformed),
-        term=(event.body.term or None) if isinstance(event.body, StateChange | LeaderChange) else None,
+        term=term or None,
         event=number,
         observer=event.observer,
     )

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import dropwhile, islice, takewhile
 from operator import attrgetter, itemgetter
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -59,7 +60,8 @@ class LiveFeed:
 
     def __init__(self) -> None:
         self._log: EventLog | None = None
-        self._end = self._revision = 0
+        self._end = 0
+        self._revision = 0
 
     def take(self, log: EventLog, state: ClusterState, now_ns: EpochNs) -> LiveUpdate:
         """Return what is new since the last call. Pass every update to the same `Timeline`, in order.
@@ -73,12 +75,29 @@ class LiveFeed:
         first = log.first if is_new else max(self._end, log.first)
         numbers = list(range(first, log.end))
         if not is_new:
-            numbers[:0] = sorted(number for number in log.replaced_since(self._revision) if number < first)
+            replaced_numbers = sorted(number for number in log.replaced_since(self._revision) if number < first)
+            numbers = replaced_numbers + numbers
         events = [(number, event) for number in numbers if (event := log.get(number)) is not None]
+
         self._log = log
         self._end = log.end
         self._revision = log.revision
-        return LiveUpdate(events, log.start, max(first, log.complete_from), log.end, is_new, state, now_ns)
+        return LiveUpdate(
+            events=events,
+            start=log.start,
+            complete_from=max(first, log.complete_from),
+            end=log.end,
+            is_new_log=is_new,
+            state=state,
+            now_ns=now_ns,
+        )
+
+
+class _Match(NamedTuple):
+    """Whether a filter selects a row. The result is valid as long as the row has this text."""
+
+    text: str
+    is_selected: bool
 
 
 class Timeline:
@@ -96,15 +115,22 @@ class Timeline:
         self._clear()
 
     def _clear(self) -> None:
-        self._index, self._context = EventIndex(self._reader), Context(is_recorded=self._reader is not None)
+        self._index = EventIndex(self._reader)
+        self._context = Context(is_recorded=self._reader is not None)
         self._periodic = None if self._reader is None else PeriodicMessages(self._reader)
         self._live: LiveUpdate | None = None
-        self._had_live_run: bool | None = None  # whether the file had it when its runs were read; None before
-        self._read_until = self._stored_until = 0  # events below the second number are read from the file
-        self._chunk_count = (0, 0)  # a number of an event, and how many chunks began before it
+
+        self._read_until = 0  # the number of the next event to read
+        self._stored_until = 0  # events below this number are read from the file
+        self._had_live_run: bool | None = None  # whether the file had the live run at the last `_read_runs`, if any
+
+        # Retention is noticed when fewer chunks lie before the last known end of the file than at the last read.
+        self._last_end_event = 0
+        self._last_chunk_count = 0
+
         self._others: list[Row] = []  # the rows of the context, and notes
         self._filter = EventFilter()
-        self._matches: dict[str, tuple[str, bool]] = {}  # by key: the text of such a row, and whether it matched
+        self._matches: dict[str, _Match] = {}  # the results of `_filter` for these rows, by key
 
     # --- Following ----------------------------------------------------------------------------------------------------
 
@@ -118,14 +144,17 @@ class Timeline:
         """
         if live is not None:
             self._take(live)
-        live = self._live
-        reader = self._reader
+
         notes = []
-        if reader is not None:
-            with reader.snapshot():
-                self._read(reader)
-                notes = reader.notes()
-        rows = self._context.rows(None, 0) if live is None else self._context.rows(live.state, live.now_ns)
+        if self._reader is not None:
+            with self._reader.snapshot():
+                self._read(self._reader)
+                notes = self._reader.notes()
+
+        if self._live is None:
+            rows = self._context.rows(None, 0)
+        else:
+            rows = self._context.rows(self._live.state, self._live.now_ns)
         self._others = [*rows, *map(note_row, notes)]
 
     def _take(self, live: LiveUpdate) -> None:
@@ -136,12 +165,16 @@ class Timeline:
         if self._read_until >= live.complete_from:
             self._read_until = live.end
         if self._context.first_ns is None and live.events:
-            self._context.first_ns = live.events[0][1].at_ns
-        self._live, kept = live, self._index.kept
+            _number, first_event = live.events[0]
+            self._context.first_ns = first_event.at_ns
+        self._live = live
+
+        kept = self._index.kept
         dropped_until = kept.dropped_until
         self._index.add(live.events)
         for number, event in live.events:
             self._context.add(number, event)
+
         if self._periodic is not None:
             self._periodic.end = max(self._stored_until, kept.dropped_until)
             self._index.keep(lambda _number: False, self._periodic.end, only_in_chunks=True)
@@ -153,36 +186,48 @@ class Timeline:
         """Read the events that no update has brought, and forget those that retention has deleted."""
         end = reader.end_event()
         if self._live is None and self._periodic is not None:
-            self._periodic.end = self._stored_until = end
+            self._stored_until = end
+            self._periodic.end = end
         first = self._read_until
         until = min(end, self._stored_until)
-        is_thinned = reader.count_chunks(self._chunk_count[0]) < self._chunk_count[1]
+        is_thinned = reader.count_chunks(self._last_end_event) < self._last_chunk_count
+
         # The time since the previous run is only known to be missing once the live run has been written.
         has_live_run = self._live is not None and end > self._live.start
         if has_live_run is not self._had_live_run or is_thinned or (self._live is None and first < until):
             self._read_runs(reader)
             self._had_live_run = has_live_run
+
         if is_thinned and self._periodic is not None:
-            stored = {head[1] for head in event_heads(reader, 0, end)}.union(self._index.kept.numbers())
-            self._index.keep(stored.__contains__, end)
-            self._context.keep(lambda number: number >= end or number in stored)
+            remaining_numbers = {head[1] for head in event_heads(reader, 0, end)}
+            remaining_numbers.update(self._index.kept.numbers())
+            self._index.keep(remaining_numbers.__contains__, end)
+            self._context.keep(lambda number: number >= end or number in remaining_numbers)
             self._periodic.forget_chunks()
+
         if first < until:
-            for found in events_and_wins(reader, CONTEXT_TYPES, first, until):
-                if self._index.kept.get(found.id) is None and (event := found.event()) is not None:
-                    self._context.add(found.id, event)
-            for number, latest in latest_incidents(reader, first, until):
-                self._context.add(number, latest)
-            self._index.add_stored(reader, first, until)
+            self._read_events(reader, first, until)
             self._read_until = until
         if self._live is not None and self._read_until >= self._stored_until:
             self._read_until = self._live.end
-        self._chunk_count = end, reader.count_chunks(end)
+        self._last_chunk_count = reader.count_chunks(end)
+        self._last_end_event = end
+
+    def _read_events(self, reader: JournalReader, first: int, until: int) -> None:
+        for stored in events_and_wins(reader, CONTEXT_TYPES, first, until):
+            if self._index.kept.get(stored.id) is not None:
+                continue
+            if (event := stored.event()) is not None:
+                self._context.add(stored.id, event)
+        for number, incident_event in latest_incidents(reader, first, until):
+            self._context.add(number, incident_event)
+        self._index.add_stored(reader, first, until)
 
     def _read_runs(self, reader: JournalReader) -> None:
         runs = reader.runs()
-        over = [run for run in runs if self._live is None or run.first_event < self._live.start]
-        self._context.set_runs(run_ends(reader, over), missing_spans(reader, runs))
+        finished_runs = [run for run in runs if self._live is None or run.first_event < self._live.start]
+        self._context.set_runs(run_ends(reader, finished_runs), missing_spans(reader, runs))
+
         # These began before the recording: it was trimmed, or retention has deleted their events.
         for event in open_incident_events(state_before(reader)):
             self._context.add(-1, event)
@@ -219,7 +264,7 @@ class Timeline:
             at_ns: The time. A row at exactly this time is on the older side.
             limit: The maximum number of rows per side.
         """
-        position = at_ns + 1, -2, ""
+        position = at_ns + 1, -2, ""  # before all rows of that time, whose numbers begin at -1
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
     def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
@@ -231,15 +276,16 @@ class Timeline:
             zone: Defines midnight, where each group ends.
             is_backwards: Look before the oldest row, and not after the newest.
         """
-        edge = page[-1 if is_backwards else 0]
+        edge = page[-1] if is_backwards else page[0]
         numbers = [row.event for row in page if row.event is not None]
-        found = [self._rows(query, edge.position, is_backwards=is_backwards, like=numbers)]
+        streams = [self._rows(query, edge.position, is_backwards=is_backwards, like=numbers)]
         if any(row.kind is RowKind.SNAPSHOTS for row in page):
             kinds = query.listed_kinds & {RowKind.SNAPSHOTS, *LANDMARKS}
-            beyond = self._rows(replace(query, kinds=kinds), edge.position, is_backwards=is_backwards)
-            found.append(takewhile(lambda row: row.kind is RowKind.SNAPSHOTS, beyond))
+            next_rows = self._rows(replace(query, kinds=kinds), edge.position, is_backwards=is_backwards)
+            streams.append(takewhile(lambda row: row.kind is RowKind.SNAPSHOTS, next_rows))
+
         day = date_text(edge.at_ns, zone)
-        return [row for rows in found for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]
+        return [row for rows in streams for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]
 
     def counts(self, chosen: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
         """Return, for each of `kinds`, how many rows match the filter `chosen`.
@@ -261,15 +307,15 @@ class Timeline:
 
         Call no other method of this timeline until the iteration has ended.
         """
-        listed = heapq.merge(*self._listed(query, query.filter, is_backwards=False), key=attrgetter("position"))
-        pairs = ((row, None if row.event is None else self.event(row.event)) for row in listed)
+        rows = heapq.merge(*self._row_streams(query, query.filter, is_backwards=False), key=attrgetter("position"))
+        pairs = ((row, None if row.event is None else self.event(row.event)) for row in rows)
         periodic = self._periodic_rows(query, query.filter, is_backwards=False)
         return heapq.merge(pairs, periodic, key=lambda pair: pair[0].position)
 
     def incidents(self) -> list[Incident]:
         """Return all incidents, oldest first."""
-        found = {row.incident.key: row.incident for row in self._others if row.incident is not None}
-        return sorted(found.values(), key=attrgetter("since_ns"))
+        by_key = {row.incident.key: row.incident for row in self._others if row.incident is not None}
+        return sorted(by_key.values(), key=attrgetter("since_ns"))
 
     def periods(self) -> list[Row]:
         """Return all faults, outages, gaps, lost connections and rises in latency, in no particular order."""
@@ -286,51 +332,67 @@ class Timeline:
 
     def event(self, number: int) -> Event | None:
         """Return the event `number` (see `Row.event`) with its raw message; None if it was dropped or deleted."""
-        return self._index.kept.get(number) or (None if self._reader is None else self._reader.event(number))
+        event = self._index.kept.get(number)
+        if event is None and self._reader is not None:
+            return self._reader.event(number)
+        return event
+
+    # --- Merging the sources of rows ----------------------------------------------------------------------------------
 
     def _rows(
         self, query: Query, edge: Position | None, *, is_backwards: bool, like: Sequence[int] | None = None
     ) -> Iterator[Row]:
         """Return the rows beyond `edge`. With `like`, these are only the repeats of the events with those numbers."""
-        chosen = query.filter
+        part = query.filter
         if edge is not None and is_backwards:
-            chosen = replace(chosen, until_ns=min(edge[0] + 1, LAST if chosen.until_ns is None else chosen.until_ns))
+            until_ns = LAST if part.until_ns is None else part.until_ns
+            part = replace(part, until_ns=min(edge[0] + 1, until_ns))
         elif edge is not None:
-            chosen = replace(chosen, since_ns=max(edge[0], chosen.since_ns or -LAST))
+            part = replace(part, since_ns=max(edge[0], part.since_ns or -LAST))
+
         rows: Iterator[Row]
         if like is None:
-            periodic = map(itemgetter(0), self._periodic_rows(query, chosen, is_backwards=is_backwards))
-            listed = self._listed(query, chosen, is_backwards=is_backwards)
-            rows = heapq.merge(*listed, periodic, key=attrgetter("position"), reverse=is_backwards)
+            periodic = map(itemgetter(0), self._periodic_rows(query, part, is_backwards=is_backwards))
+            streams = self._row_streams(query, part, is_backwards=is_backwards)
+            rows = heapq.merge(*streams, periodic, key=attrgetter("position"), reverse=is_backwards)
         else:
-            rows = self._index.rows(query, chosen, is_backwards=is_backwards, like=like)
-        return dropwhile(lambda row: edge and (row.position >= edge if is_backwards else row.position <= edge), rows)
+            rows = self._index.rows(query, part, is_backwards=is_backwards, like=like)
 
-    def _listed(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> tuple[Iterator[Row], Iterator[Row]]:
-        """Return the rows of the index, and the others. `chosen` may have a shorter range than the query."""
+        if edge is None:
+            return rows
+        if is_backwards:
+            return dropwhile(lambda row: row.position >= edge, rows)
+        return dropwhile(lambda row: row.position <= edge, rows)
+
+    def _row_streams(
+        self, query: Query, part: EventFilter, *, is_backwards: bool
+    ) -> tuple[Iterator[Row], Iterator[Row]]:
+        """Return the rows of the index, and the others. `part` may have a shorter range than the query."""
         others = self._other_rows(query.listed_kinds, query.filter)
         others.sort(key=attrgetter("position"), reverse=is_backwards)
-        return self._index.rows(query, chosen, is_backwards=is_backwards), iter(others)
+        return self._index.rows(query, part, is_backwards=is_backwards), iter(others)
 
-    def _periodic_rows(self, query: Query, chosen: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
+    def _periodic_rows(self, query: Query, part: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
         if self._periodic is not None and RowKind.PERIODIC in query.listed_kinds:
-            yield from self._periodic.rows(chosen, is_backwards=is_backwards)
+            yield from self._periodic.rows(part, is_backwards=is_backwards)
 
-    def _other_rows(self, kinds: Collection[RowKind], chosen: EventFilter) -> list[Row]:
+    def _other_rows(self, kinds: Collection[RowKind], event_filter: EventFilter) -> list[Row]:
         rows = [row for row in self._others if row.kind in kinds]
-        if (timeless := without_range(chosen)) != chosen:
-            rows = [row for row in rows if row.overlaps(chosen)]
-        if timeless == EventFilter():
+        if (conditions := without_range(event_filter)) != event_filter:
+            rows = [row for row in rows if row.overlaps(event_filter)]
+        if conditions == EventFilter():
             return rows
-        if timeless != self._filter:
-            self._filter = timeless
+
+        if conditions != self._filter:
+            self._filter = conditions
             self._matches = {}
-        matcher = TextMatcher(timeless)
+        matcher = TextMatcher(conditions)
         for row in rows:
-            if self._matches.get(row.key, (None,))[0] != row.text:
+            match = self._matches.get(row.key)
+            if match is None or match.text != row.text:
                 event = None if row.event is None or matcher.is_empty else self.event(row.event)
-                self._matches[row.key] = row.text, row.matches(timeless, matcher, event)
-        return [row for row in rows if self._matches[row.key][1]]
+                self._matches[row.key] = _Match(row.text, row.matches(conditions, matcher, event))
+        return [row for row in rows if self._matches[row.key].is_selected]
 
 
 def read_timeline(reader: JournalReader) -> Timeline:
