@@ -60,12 +60,19 @@ def event_record(event: Event) -> dict[str, object]:
 
 
 def _record(row: Row, event: Event | None) -> dict[str, object]:
-    data, extra = (row_data(row), {}) if event is None else event_data(event)
+    if event is None:
+        data = row_data(row)
+        extra: dict[str, Any] = {}
+        timestamp = None
+    else:
+        data, extra = event_data(event)
+        timestamp = event.timestamp or None
+
     record: dict[str, object] = {
         "type": row.type,
         "severity": row.severity.name.lower(),
         "node": row.nodes[0] if len(row.nodes) == 1 else None,
-        "timestamp": (event and event.timestamp) or None,
+        "timestamp": timestamp,
         "received_at": format_timestamp(row.at_ns),
         "reported_by": row.observer,
         "summary": plain_numbers(row.text),
@@ -143,12 +150,14 @@ def _extra(event: Event, data: Any) -> dict[str, Any]:
         return {"removed": list(event.body.removed)}
     if event.is_derived or event.observation.kind is not Kind.FRAME or event.type == "malformed":
         return {}
+
     try:
         message = _decode_json(event.observation.text)
     except DECODE_ERRORS:
         return {}
     if not isinstance(message, dict):
         return {}
+
     received = message.get("data")
     if isinstance(event.body, CustomMetrics):
         extra = _extra_of_metrics(received, data, has_all_metrics=event.body.is_complete)
@@ -156,6 +165,7 @@ def _extra(event: Event, data: Any) -> dict[str, Any]:
         extra = _missing_in(data if isinstance(data, dict) else {}, received)
     else:
         extra = {} if received is None or received == data else {"data": received}
+
     for key, value in message.items():
         if key not in _ENVELOPE:
             extra.setdefault(key, value)
@@ -165,8 +175,13 @@ def _extra(event: Event, data: Any) -> dict[str, Any]:
 def _extra_of_metrics(received: Any, data: Any, *, has_all_metrics: bool) -> dict[str, Any]:
     # Names of metrics are keys here. They get a table of their own, so that none replaces a key of the envelope.
     table = received if isinstance(received, dict) else {}
-    extra = {key: value for key, value in table.items() if key != "metrics"} if has_all_metrics else {}
-    details = _missing_in(data, table.get("metrics") if has_all_metrics else table)
+    if has_all_metrics:
+        extra = {key: value for key, value in table.items() if key != "metrics"}
+        details = _missing_in(data, table.get("metrics"))
+    else:
+        extra = {}
+        details = _missing_in(data, table)
+
     if details:
         extra["metrics"] = details
     return extra

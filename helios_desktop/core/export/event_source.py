@@ -128,20 +128,19 @@ class SourceReader:
         Each observation comes once, and clock ticks are left out. If the query is only a time range and there is a
         recording, all observations in that range are yielded, including those that led to no row.
         """
-        chosen = self.query.filter
+        event_filter = self.query.filter
         live = self.source.live
-        if self.reader is None or self.query != Query(
-            ALL_KINDS, EventFilter(since_ns=chosen.since_ns, until_ns=chosen.until_ns)
-        ):
+        whole_range = Query(ALL_KINDS, EventFilter(since_ns=event_filter.since_ns, until_ns=event_filter.until_ns))
+        if self.reader is None or self.query != whole_range:
             yield from _observations_of(event for _row, event in self.rows() if event is not None)
             return
-        for block in Search(self.reader, chosen).observations():
+
+        for block in Search(self.reader, event_filter).observations():
             yield from block
         if live is not None:
             end = self.reader.end_event()
-            yield from _observations_of(
-                event for number, event in live.events if number >= end and chosen.matches_time(event.at_ns)
-            )
+            unwritten_events = (event for number, event in live.events if number >= end)
+            yield from _observations_of(event for event in unwritten_events if event_filter.matches_time(event.at_ns))
 
 
 def source_of(cluster: ClusterSource) -> EventSource:

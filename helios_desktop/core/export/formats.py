@@ -55,7 +55,7 @@ def frame_line(observation: Observation) -> str:
         "connection": observation.epoch,
         "kind": observation.kind.value,
         "text": observation.text,
-        "source": observation.source if is_rest or observation.kind is Kind.LOG else None,
+        "source": observation.source if observation.kind in (Kind.REST, Kind.LOG) else None,
         "status": observation.status if is_rest else None,
     }
     return json_line(record)
@@ -73,12 +73,13 @@ def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
         zone: The zone of the time at the start of the line; None for local time.
     """
     record = row_record(row, event)
-    message = _received_message(event) or {
-        key: record[key] for key in ("type", "timestamp", "reported_by", "data", "derived") if record.get(key)
-    }
-    added = {key: record[key] for key in ("summary", "node", "nodes", "duration", "end") if record.get(key)}
-    escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | added).decode())
-    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
+    message = _received_message(event)
+    if not message:
+        keys = ("type", "timestamp", "reported_by", "data", "derived")
+        message = {key: record[key] for key in keys if record.get(key)}
+    additions = {key: record[key] for key in ("summary", "node", "nodes", "duration", "end") if record.get(key)}
+    text = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], _encode_sorted(message | additions).decode())
+    return f"{moment(row.at_ns // NS * NS, zone):%Y/%m/%d %H:%M:%S} {text}\n"
 
 
 def _received_message(event: Event | None) -> dict[str, Any] | None:

@@ -38,11 +38,13 @@ def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:
         gaps[_MAX_GAPS:] = [f"and {count_text(len(gaps) - _MAX_GAPS)} more, which a JSON export lists"]
     if meta.dropped_events:
         gaps.append(f"Retention had deleted {count_text(meta.dropped_events, 'older event')}.")
+
+    query = meta.query or Query(ALL_KINDS)
     lines = [
         f"# Timeline of {_escaped(meta.cluster or 'a cluster')}",
         "",
         f"- Range: {span or 'nothing was recorded'}",
-        f"- Filter: {_escaped(_query_text(meta.query or Query(ALL_KINDS)))}",
+        f"- Filter: {_escaped(_query_text(query))}",
         "- Gaps:" if gaps else "- Gaps: none",
         *(f"  - {_escaped(gap)}" for gap in gaps),
         "",
@@ -57,8 +59,8 @@ def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
     Repeated rows share a line. Each line ends with a newline. A `zone` of None is local time.
     """
     rows = (replace(row, nodes=subjects_of(row, event)) for row, event in reader.rows())
-    while some := list(islice(rows, _GROUPED_AT_ONCE)):
-        yield from (markdown_line(group.table_row, zone) for group in reversed(group_repeats(some, zone)))
+    while batch := list(islice(rows, _GROUPED_AT_ONCE)):
+        yield from (markdown_line(group.table_row, zone) for group in reversed(group_repeats(batch, zone)))
 
 
 def markdown_line(row: Row, zone: tzinfo | None) -> str:
@@ -70,10 +72,15 @@ def markdown_line(row: Row, zone: tzinfo | None) -> str:
 
 
 def _query_text(query: Query) -> str:
-    usual = {ALL_KINDS: "all rows", DEFAULT_KINDS: "all rows except periodic messages and minor events"}
-    kinds = usual.get(query.listed_kinds) or names_text([kind.label for kind in RowKind if kind in query.kinds])
-    typed = filter_text(without_range(query.filter))
-    return f"{kinds}, matching “{typed}”" if typed else kinds
+    if query.listed_kinds == ALL_KINDS:
+        kinds = "all rows"
+    elif query.listed_kinds == DEFAULT_KINDS:
+        kinds = "all rows except periodic messages and minor events"
+    else:
+        kinds = names_text([kind.label for kind in RowKind if kind in query.kinds])
+
+    conditions = filter_text(without_range(query.filter))
+    return f"{kinds}, matching “{conditions}”" if conditions else kinds
 
 
 def _escaped(text: str) -> str:

@@ -118,6 +118,7 @@ def write_report(
         context = _template_values(recorded, source, clock, event_filter, job, about=about)
         warnings = read_warnings(recorded.reader.meta(), event_filter.since_ns, event_filter.until_ns)
     context["warnings"] = _table(WARNING_COLUMNS, [row.cells(partial(clock.time, digits=0)) for row in warnings])
+
     try:
         with AtomicFile(path) as target:
             for part in render(context, clock):
@@ -145,59 +146,59 @@ def _template_values(
     manifest = recorded.manifest
     reader = recorded.reader
     sessions = summary.sessions
-    missing = summary.missing
-    described = _described(summary, about)
+
+    incidents = _incidents_to_describe(summary, about)
     descriptions = [
         describe_incident(incident.incident, _end_state(incident), clock.zone, incident.end_ns)
-        for incident in described
+        for incident in incidents
     ]
-    main = described[0].incident if len(described) == 1 else None
-    curves = [Curves(_overlap(description.range_ns, span), description.graphs) for description in descriptions]
-    overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
-    measured = [] if summary.incidents else checked_curves(span, summary.end.source)
-    recorded.fill(curves + overview + measured, job)
-    checked = what_was_checked(summary, measured)
+    only_incident = incidents[0].incident if len(incidents) == 1 else None
+    is_open = summary.is_open and (only_incident is None or only_incident.until_ns is None)
+
+    # The curves of all sections are filled in one pass over the samples.
+    incident_curves = [Curves(_overlap(description.range_ns, span), description.graphs) for description in descriptions]
+    overview_curves = [] if only_incident else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
+    check_curves = [] if summary.incidents else checked_curves(span, summary.end.source)
+    recorded.fill(incident_curves + overview_curves + check_curves, job)
+
     timeline = read_timeline(reader)
+    periods = timeline.periods()
     within = EventFilter(since_ns=span[0], until_ns=span[1])
-    listed, note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
+    rows, events_note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
     lines, more_lines = _story(timeline, within, clock)
-    unjudged = ["The recording was not analyzed"] if reader.lacks_events() else []
-    title, reason = report_summary.headline(summary, unjudged or doubts(timeline.periods(), within))
     notes = [note for note in reader.notes() if within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
+
+    caveats = ["The recording was not analyzed"] if reader.lacks_events() else doubts(periods, within)
+    title, reason = report_summary.headline(summary, caveats)
     is_simulated = any(session.end.is_simulated for session in sessions)
+
     return {
         "program": f"Helios Desktop {program_version()}",
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
-        "tint": summary.end.health.level.value if summary.is_open and (main is None or main.until_ns is None) else "",
+        "tint": summary.end.health.level.value if is_open else "",
         "title": title,
         "reason": reason,
         "noun": summary.end.noun,
         "server": summary.end.server,
-        "is_about_one": main is not None,
-        "outage": capitalized(main.worst_outage, *main.names) if main else "",
+        "is_about_one": only_incident is not None,
+        "outage": capitalized(only_incident.worst_outage, *only_incident.names) if only_incident else "",
         "descriptions": [
-            (description, chart(summary, own, clock, description, timeline.periods()))
-            for description, own in zip(descriptions, curves, strict=True)
+            (description, chart(summary, curves, clock, description, periods))
+            for description, curves in zip(descriptions, incident_curves, strict=True)
         ],
-        "overview": next(
-            (
-                chart(summary=summary, curves=own, clock=clock, description=None, rows=timeline.periods())
-                for own in overview
-            ),
-            None,
-        ),
+        "overview": chart(summary, overview_curves[0], clock, None, periods) if overview_curves else None,
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
         "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
         "more_lines": more_lines,
-        "source": SOURCES[summary.end.source].wording.origin or _source_text(sessions, missing, summary.end.server),
-        "checked": checked,
+        "source": SOURCES[summary.end.source].wording.origin or _source_text(summary),
+        "checked": what_was_checked(summary, check_curves),
         "remarks": manifest.remarks[:MAX_ROWS],
         "has_connections": summary.end.has_connections,
         "blind_spot": summary.end.health.blind_spot,
-        "events_note": note,
-        "rows": listed,
+        "events_note": events_note,
+        "rows": rows,
         "is_cut": any(session.is_cut for session in sessions),
         "gaps": _gap_table(summary, clock),
         "quality": _quality_table(sessions, summary.end.server),
@@ -206,11 +207,12 @@ def _template_values(
     }
 
 
-def _described(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
+def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
     """Return the incidents that are described in full, oldest first."""
-    chosen = [row for row in summary.incidents if row.incident.key == about]
-    chosen = chosen or sorted(summary.incidents, key=report_summary.importance)[-MAX_DESCRIPTIONS:]
-    return sorted(chosen, key=lambda row: row.incident.since_ns)
+    incidents = [row for row in summary.incidents if row.incident.key == about]
+    if not incidents:
+        incidents = sorted(summary.incidents, key=report_summary.importance)[-MAX_DESCRIPTIONS:]
+    return sorted(incidents, key=lambda row: row.incident.since_ns)
 
 
 def _end_state(incident: ReportedIncident) -> ClusterState:
@@ -224,23 +226,24 @@ def _overlap(wanted: Range, span: Range) -> Range:
     return (since_ns, until_ns) if since_ns < until_ns else span
 
 
-def _read_rows(timeline: Timeline, chosen: EventFilter, job: Job) -> tuple[list[tuple[Row, Event | None]], str]:
+def _read_rows(timeline: Timeline, event_filter: EventFilter, job: Job) -> tuple[list[tuple[Row, Event | None]], str]:
     """Return the first selected rows with their events, and sentences about how many there are."""
-    kinds = Query(filter=chosen).listed_kinds
-    counts = timeline.counts(chosen, kinds)
+    kinds = Query(filter=event_filter).listed_kinds
+    counts = timeline.counts(event_filter, kinds)
     note = f"{count_text(counts.total(), 'event')}."
-    if chosen.types is not None:
-        note += f" Only these types: {', '.join(sorted(chosen.types))}."
+    if event_filter.types is not None:
+        note += f" Only these types: {', '.join(sorted(event_filter.types))}."
     elif counts.total() > MAX_EVENTS and counts.pop(RowKind.SNAPSHOTS, 0):
         kinds -= {RowKind.SNAPSHOTS}
         note += " Snapshots are left out."
-    listed: list[tuple[Row, Event | None]] = []
-    for row, event in islice(timeline.with_events(Query(kinds, chosen)), MAX_EVENTS):
-        listed.append((row, event and _with_quotes(event)))
-        job.step()
     if counts.total() > MAX_EVENTS:
         note += f" The first {MAX_EVENTS} are shown. For all, use helios-desktop export, or a shorter range."
-    return listed, note
+
+    rows: list[tuple[Row, Event | None]] = []
+    for row, event in islice(timeline.with_events(Query(kinds, event_filter)), MAX_EVENTS):
+        rows.append((row, None if event is None else _with_quotes(event)))
+        job.step()
+    return rows, note
 
 
 def _story(timeline: Timeline, within: EventFilter, clock: TimeFormatter) -> tuple[list[Row], int]:
@@ -249,15 +252,23 @@ def _story(timeline: Timeline, within: EventFilter, clock: TimeFormatter) -> tup
     floods = {kind for kind in counts.keys() - {RowKind.OUTAGES, RowKind.FAULTS} if counts[kind] > _MAX_GROUPED}
     queries = (Query(frozenset({kind}), within, is_bundled=True) for kind in counts.keys() - floods)
     rows = [row for query in queries for row in timeline.oldest(query, counts.total())]
-    wins = [row for row in timeline.elections() if row.overlaps(within)] if RowKind.ELECTIONS in floods else []
-    groups = group_repeats([*rows, *wins], clock.zone)
-    shown = [group.table_row for group in most_important(groups, MAX_LINES)]
-    return shown, len(groups) - len(shown) + sum(counts[kind] for kind in floods) - len(wins)
+
+    omitted_count = sum(counts[kind] for kind in floods)
+    if RowKind.ELECTIONS in floods:
+        wins = [row for row in timeline.elections() if row.overlaps(within)]
+        rows += wins
+        omitted_count -= len(wins)
+
+    groups = group_repeats(rows, clock.zone)
+    lines = [group.table_row for group in most_important(groups, MAX_LINES)]
+    return lines, omitted_count + len(groups) - len(lines)
 
 
 def _sign(row: Row) -> str:
     if row.incident is not None:
-        return {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}.get(row.severity, "back")
+        if row.severity is Severity.CRITICAL:
+            return "critical"
+        return "lost" if row.severity is Severity.WARNING else "back"
     if row.is_election:
         return "leader"
     if row.duration_ns:
@@ -275,29 +286,38 @@ def _with_quotes(event: Event) -> Event:
 
 def _shortened(observation: Observation) -> Observation:
     """Return the observation with at most `MAX_RAW_LENGTH` characters of what the server said."""
-    said = as_quoted(observation, {})
-    omitted = len(said.text) - MAX_RAW_LENGTH
-    more = f"… {count_text(omitted)} more characters are in the recording." if omitted > 0 else ""
-    return replace(said, text=said.text[:MAX_RAW_LENGTH] + more)
+    quote = as_quoted(observation, {})
+    excess = len(quote.text) - MAX_RAW_LENGTH
+    more = f"… {count_text(excess)} more characters are in the recording." if excess > 0 else ""
+    return replace(quote, text=quote.text[:MAX_RAW_LENGTH] + more)
 
 
 # --- Tables -----------------------------------------------------------------------------------------------------------
 
 
+class _GapRow(NamedTuple):
+    since_ns: int
+    until_ns: int
+    source: str
+    reason: str
+    lost: int | None
+
+
 def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
     """Return what was not recorded, and what each gateway did not report."""
-    since_ns, until_ns = (summary.sessions[0].since_ns, summary.sessions[-1].until_ns) if summary.sessions else (0, 0)
-    found: list[tuple[int, int, str, str, int | None]] = [
-        (gap.since_ns, gap.until_ns, "everything", gap.reason_text, gap.lost or None) for gap in summary.missing
+    gaps = [
+        _GapRow(gap.since_ns, gap.until_ns, "everything", gap.reason_text, gap.lost or None) for gap in summary.missing
     ]
     for session in summary.sessions:
         for gap in session.end.gaps:
             end_ns = session.until_ns if gap.until_ns is None else gap.until_ns
-            if gap.since_ns < until_ns and end_ns >= since_ns:
-                found.append((gap.since_ns, end_ns, gap.observer, gap.cause.replace("_", " "), gap.lost))
+            if gap.since_ns < summary.sessions[-1].until_ns and end_ns >= summary.sessions[0].since_ns:
+                gaps.append(_GapRow(gap.since_ns, end_ns, gap.observer, gap.cause.replace("_", " "), gap.lost))
+    gaps.sort(key=lambda gap: (gap.since_ns, gap.until_ns))
+
     rows = [
-        (who, why, clock.time(since_ns, 1), duration_text(end_ns - since_ns), count_text(lost))
-        for since_ns, end_ns, who, why, lost in sorted(found, key=lambda gap: gap[:2])
+        (source, reason, clock.time(since_ns, digits=1), duration_text(until_ns - since_ns), count_text(lost))
+        for since_ns, until_ns, source, reason, lost in gaps
     ]
     return _table(("From", "Reason", "Since", "Duration", "Messages lost"), rows)
 
@@ -305,41 +325,36 @@ def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
 def _quality_table(sessions: Sequence[RecordedPart], server: str) -> Table:
     records = merged_quality([session.end for session in sessions])["gateways"]
     keys = ("messages", "lost", "lost_estimated", "malformed", "out_of_order", "gaps")
-    rows = [
-        (
-            name,
-            *(count_text(record[key]) for key in keys),
-            UNKNOWN
-            if record["clock_offset_ms"] is None
-            else signed_text(latency_text, round(record["clock_offset_ms"])),
-        )
-        for name, record in records.items()
-    ]
+    rows = []
+    for name, record in records.items():
+        counts = [count_text(record[key]) for key in keys]
+        offset_ms = record["clock_offset_ms"]
+        skew = UNKNOWN if offset_ms is None else signed_text(latency_text, round(offset_ms))
+        rows.append((name, *counts, skew))
+
     head = ("Messages", "Dropped", "Dropped, estimated", "Malformed", "Out of order", "Gaps", "Clock skew")
     return _table((server.capitalize(), *head), rows)
 
 
-def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], server: str) -> str:
-    servers = {
-        name for session in sessions for name, observer in session.end.observers.items() if observer.traffic.messages
-    }
-    messages = sum(
-        sum(observer.traffic.messages for observer in session.end.observers.values())
-        - sum(observer.traffic.messages for observer in session.begin.observers.values())
-        for session in sessions
-    )
-    gaps = len(missing) + sum(
-        gap.until_ns is None or gap.until_ns > session.since_ns for session in sessions for gap in session.end.gaps
-    )
+def _source_text(summary: RangeSummary) -> str:
+    servers: set[str] = set()
+    messages = 0
+    gaps = len(summary.missing)
+    for session in summary.sessions:
+        servers.update(name for name, observer in session.end.observers.items() if observer.traffic.messages)
+        messages += sum(observer.traffic.messages for observer in session.end.observers.values())
+        messages -= sum(observer.traffic.messages for observer in session.begin.observers.values())
+        gaps += sum(gap.until_ns is None or gap.until_ns > session.since_ns for gap in session.end.gaps)
+
     gaps_text = count_text(gaps, "gap") if gaps else "no gaps"
-    return f"Source: {plural(len(servers), server)}, {count_text(messages, 'message')}, {gaps_text}"
+    return f"Source: {plural(len(servers), summary.end.server)}, {count_text(messages, 'message')}, {gaps_text}"
 
 
 def _origin_text(source: Path, manifest: Manifest, clock: TimeFormatter) -> str:
-    recorded = (
-        f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. " if not manifest.remarks else ""
-    )
-    return f"{recorded}Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
+    report_origin = f"Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
+    if manifest.remarks:
+        return report_origin
+    return f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. {report_origin}"
 
 
 # --- HTML -------------------------------------------------------------------------------------------------------------
@@ -375,6 +390,7 @@ def _template() -> Template:
         lstrip_blocks=True,
         finalize=visible,
     )
+
     environment.globals.update(
         count_text=count_text,
         duration_text=duration_text,

@@ -30,7 +30,7 @@ from helios_protocol.timestamps import NS
 _DESCRIBED: Final = ("term", "commit_rate")
 """These graphs have no worst value. The sentences about the leader and the writes cover them."""
 _MAX_WAIT_NS: Final = 7 * NS
-"""A line of a log stays valid for much longer than any first report takes."""
+"""The wait for the first reports is limited, because a line of a log stays valid for much longer than they take."""
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
 
@@ -85,7 +85,7 @@ def checked_curves(span: Range, source: str) -> list[Curves]:
         span: Start and end of the time range.
         source: The `Source.name` of the recorded source.
     """
-    keys = (key for rule in rules_for(source) for key in _keys(rule))
+    keys = (key for rule in rules_for(source) for key in _graph_keys(rule))
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
@@ -101,36 +101,51 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     """
     if summary.incidents or not any(session.end.members for session in summary.sessions):
         return None
-    measured = {graph.keys[0]: found for graph in curves if (found := _worst(graph, summary.end))}
-    missing = [GRAPHS[key].title for graph in curves if (key := graph.keys[0]) in GRAPHS and key not in measured]
-    seen, unseen = _rules_without_graphs(summary.sessions, measured)
+
+    measurements: dict[str, Measured] = {}
+    missing_titles = []
+    for graph in curves:
+        key = graph.keys[0]
+        if worst := _worst(graph, summary.end):
+            measurements[key] = worst
+        elif key in GRAPHS:
+            missing_titles.append(GRAPHS[key].title)
+    checked_labels, unchecked_labels = _rules_without_graphs(summary.sessions, measurements)
+
     length = age_text(_observed_ns(summary))
     members = _members_text(summary)
     leader = _leader_text(summary)
     writes = _writes_text(summary)
-    if logged_ns := sum(_overlap_ns(part, 0, part.end.logged_until_ns or 1) for part in summary.sessions):
+    logged_ns = sum(
+        _overlap_ns(part, 0, part.end.logged_until_ns) for part in summary.sessions if part.end.logged_until_ns
+    )
+    if logged_ns:
         logged = f"For {age_text(logged_ns)} there are only logs, which show neither writes nor measurements."
         writes = f"{logged} After that: {writes[0].lower()}{writes[1:]}"
+
     findings = [
         ("Period", _period_text(summary, length)),
         (f"{summary.end.noun.capitalize()}s", members),
         ("Leader", leader),
         ("Writes", writes),
     ]
-    if limits := _limits_text(list(measured.values())):
+    if limits := _limits_text(list(measurements.values())):
         findings.append(("Measurements", limits))
-    if seen:
-        findings.append(("Other checks", f"No sign of: {names_text(seen)}."))
-    unmeasured = _unmeasured_text(summary, curves, missing)
-    short = unmeasured if any(key in GRAPHS for key in measured) else _UNMEASURED
-    without_data = f"No data for: {names_text(unseen)}." if unseen else ""
-    unchecked = [unmeasured or short, without_data, summary.end.health.blind_spot, _CLIENTS]
-    gaps = f", with {plural(count, 'gap')}" if (count := len(_gaps_ns(summary))) else ""
+    if checked_labels:
+        findings.append(("Other checks", f"No sign of: {names_text(checked_labels)}."))
+
+    unmeasured = _unmeasured_text(summary, curves, missing_titles)
+    unmeasured_in_short = unmeasured if any(key in GRAPHS for key in measurements) else _UNMEASURED
+    without_data = f"No data for: {names_text(unchecked_labels)}." if unchecked_labels else ""
+    unchecked = [unmeasured or unmeasured_in_short, without_data, summary.end.health.blind_spot, _CLIENTS]
+
+    gap_count = len(_gaps_ns(summary))
+    gaps = f", with {plural(gap_count, 'gap')}" if gap_count else ""
     lines = [
         f"in {length}{gaps}. {members} {leader} {writes}",
-        f"{limits} {short}".strip(),
+        f"{limits} {unmeasured_in_short}".strip(),
     ]
-    rows = sorted(measured.values(), key=lambda measured: not measured.limit)
+    rows = sorted(measurements.values(), key=lambda measurement: not measurement.limit)
     return Checked(findings, rows, list(filter(None, unchecked)), list(filter(None, lines)))
 
 
@@ -142,8 +157,12 @@ def _overlap_ns(session: RecordedPart, since_ns: int, until_ns: int | None) -> i
 
 
 def _blind_ns(summary: RangeSummary) -> list[int]:
-    spans = ((session, span) for session in summary.sessions for span in session.end.blind_spans)
-    return [length for session, span in spans if (length := _overlap_ns(session, span.since_ns, span.until_ns))]
+    lengths_ns = (
+        _overlap_ns(session, span.since_ns, span.until_ns)
+        for session in summary.sessions
+        for span in session.end.blind_spans
+    )
+    return list(filter(None, lengths_ns))
 
 
 def _gaps_ns(summary: RangeSummary) -> list[int]:
@@ -156,9 +175,10 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
     """Return the rest of the observed time; 0 if the wait for the first reports explains it."""
-    wait_ns = min(_MAX_WAIT_NS, max((observer.valid_ns for observer in summary.end.observers.values()), default=0))
+    valid_ns = max((observer.valid_ns for observer in summary.end.observers.values()), default=0)
+    wait_ns = min(_MAX_WAIT_NS, valid_ns) * len(summary.sessions)
     unknown_ns = _observed_ns(summary) - known_ns
-    return unknown_ns if unknown_ns > wait_ns * len(summary.sessions) or not known_ns else 0
+    return unknown_ns if unknown_ns > wait_ns or not known_ns else 0
 
 
 def _period_text(summary: RangeSummary, length: str) -> str:
@@ -168,54 +188,62 @@ def _period_text(summary: RangeSummary, length: str) -> str:
     return f"{length}. Nothing is known about another {missing}, in {plural(len(gaps_ns), 'gap')}."
 
 
-def _members_text(summary: RangeSummary) -> str:
-    nodes = sorted_names({node for session in summary.sessions for node in session.end.members})
+def _reachable_ns(summary: RangeSummary, nodes: Sequence[str]) -> Counter[str]:
+    """Return for how long each node is known to have taken part."""
     known_ns = Counter[str]()
     for session in summary.sessions:
         for node in nodes:
             for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
                 if role.reachability is Reachability.REACHABLE:
                     known_ns[node] += _overlap_ns(session, role.since_ns, role.until_ns)
-    steady = [node for node in nodes if known_ns[node] and not _unknown_ns(summary, known_ns[node])]
-    never = [node for node in nodes if not known_ns[node]]
-    partly = [node for node in nodes if node not in steady and node not in never]
-    reporting = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
-    wording = SOURCES[summary.end.source].wording
-    # Nothing is known about the gaps.
-    when = "whenever observed" if _gaps_ns(summary) else "throughout"
-    sentences = [wording.steady.format(members_text(steady, wording.steady_conjunction), when=when)] if steady else []
-    if partly:
-        longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
-        sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly)} took part.")
-    if never:
-        sentences.append(f"It is unknown whether {members_text(never)} took part.")
-    if indirect := [node for node in nodes if node not in reporting and node not in never]:
-        sentences.append(f"Only the others reported on {members_text(indirect)}.")
+    return known_ns
+
+
+def _members_text(summary: RangeSummary) -> str:
+    nodes = sorted_names({node for session in summary.sessions for node in session.end.members})
+    known_ns = _reachable_ns(summary, nodes)
+    seen_nodes = [node for node in nodes if known_ns[node]]
+    unknown_ns = {node: _unknown_ns(summary, known_ns[node]) for node in seen_nodes}
+
+    sentences = []
+    if steady_nodes := [node for node in seen_nodes if not unknown_ns[node]]:
+        wording = SOURCES[summary.end.source].wording
+        when = "whenever observed" if _gaps_ns(summary) else "throughout"  # nothing is known about the gaps
+        sentences.append(wording.steady.format(members_text(steady_nodes, wording.steady_conjunction), when=when))
+    if partly_seen_nodes := [node for node in seen_nodes if unknown_ns[node]]:
+        longest = age_text(max(unknown_ns.values()))
+        sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly_seen_nodes)} took part.")
+    if unseen_nodes := [node for node in nodes if not known_ns[node]]:
+        sentences.append(f"It is unknown whether {members_text(unseen_nodes)} took part.")
+
+    watched_nodes = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
+    if unwatched_nodes := [node for node in seen_nodes if node not in watched_nodes]:
+        sentences.append(f"Only the others reported on {members_text(unwatched_nodes)}.")
     return " ".join(sentences)
 
 
 def _leader_text(summary: RangeSummary) -> str:
-    spans = [
-        (span, length)
-        for session in summary.sessions
-        for span in session.end.leaderships
-        if (length := _overlap_ns(session, span.since_ns, span.until_ns or session.until_ns + 1))
-    ]
+    spans = []
+    known_ns = 0
+    for session in summary.sessions:
+        for span in session.end.leaderships:
+            if length_ns := _overlap_ns(session, span.since_ns, span.until_ns):
+                spans.append(span)
+                known_ns += length_ns
     if not spans:
         return "The leader is unknown."
-    leaders = [
-        leader if term is None else f"{leader} in term {term}"
-        for (leader, term), _same in groupby((span.leader, span.term) for span, _length in spans)
-    ]
-    unknown_ns = _unknown_ns(summary, sum(length for _span, length in spans))
+
+    terms = groupby((span.leader, span.term) for span in spans)
+    leaders = [leader if term is None else f"{leader} in term {term}" for (leader, term), _repeats in terms]
+    unknown_ns = _unknown_ns(summary, known_ns)
     if len(leaders) > 1:
         text = f"The leaders were {members_text(leaders)}."
-    elif (spans[0][0].elected_ns or 0) >= summary.sessions[0].since_ns:
+    elif (spans[0].elected_ns or 0) >= summary.sessions[0].since_ns:
         text = f"The leader was {leaders[0]}, elected during this period."
     else:
         # Only the term proves that there was no election between two reports.
         ends_blind = any(span.until_ns is None for span in summary.end.blind_spans)
-        is_proved = not (unknown_ns or ends_blind) and spans[0][0].term is not None
+        is_proved = not (unknown_ns or ends_blind) and spans[0].term is not None
         text = f"The leader was {leaders[0]}{', and there was no election' if is_proved else ''}."
     return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
 
@@ -225,6 +253,7 @@ def _writes_text(summary: RangeSummary) -> str:
     last_ns = max((rise.at_ns for rise in rises if rise.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:
         return SOURCES[summary.end.source].wording.no_writes
+
     # Writes can also have turned up after a gap, and nothing is known after the last status.
     end = summary.end
     seen_ns = max((observer.freshness.last_status_ns or 0 for observer in end.observers.values()), default=0)
@@ -238,69 +267,80 @@ def _writes_text(summary: RangeSummary) -> str:
 
 
 def _worst(curves: Curves, state: ClusterState) -> Measured | None:
-    kind, lines = next(curves.graphs(state), (None, []))
-    if kind is None or lines[0][0].key.kind == "rpc_range":  # no rule checks these
+    graph = next(curves.graphs(state), None)
+    if graph is None:
         return None
-    values = {line.name: float(curve.low.min() if kind.is_low_bad else curve.high.max()) for line, curve in lines}
-    worst = min(values.values()) if kind.is_low_bad else max(values.values())
+    definition, lines = graph
+    first_line, _curve = lines[0]
+    if first_line.key.kind == "rpc_range":  # no rule checks these
+        return None
+
+    if definition.is_low_bad:
+        values = {line.name: float(curve.low.min()) for line, curve in lines}
+        worst = min(values.values())
+    else:
+        values = {line.name: float(curve.high.max()) for line, curve in lines}
+        worst = max(values.values())
     names = [name for name, value in values.items() if value == worst]
-    usual = next(curve for line, curve in lines if line.name in names).usual(())
+    worst_curve = next(curve for line, curve in lines if line.name in names)
+    usual = worst_curve.usual(unusual=())
+
     return Measured(
-        title=kind.title,
-        worst=kind.value_text(worst),
-        word="lowest" if kind.is_low_bad else "peak",
-        usual=UNKNOWN if usual is None else kind.usual_text(usual),
-        limit=kind.quantity.text(kind.threshold) if math.isfinite(kind.threshold) else "",
+        title=definition.title,
+        worst=definition.value_text(worst),
+        word="lowest" if definition.is_low_bad else "peak",
+        usual=UNKNOWN if usual is None else definition.usual_text(usual),
+        limit=definition.quantity.text(definition.threshold) if math.isfinite(definition.threshold) else "",
         member="all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
-        samples=sum(curve.samples for _key, curve in lines),
-        is_high=worst > kind.threshold,
-        explanation=kind.explanation,
+        samples=sum(curve.samples for _line, curve in lines),
+        is_high=worst > definition.threshold,
+        explanation=definition.explanation,
     )
 
 
 def _limits_text(measured: Sequence[Measured]) -> str:
-    limited = [measurement for measurement in measured if measurement.limit]
-    if high := [
-        f"{measured.title} ({measured.worst} on {measured.member}, limit {measured.limit})"
-        for measured in limited
-        if measured.is_high
-    ]:
-        others = " The other measurements stayed within their limits." if len(high) < len(limited) else ""
-        return f"Above the limit at times, without causing an incident: {names_text(high)}.{others}"
-    return f"No measurement exceeded its limit ({count_text(len(limited))} checked)." if limited else ""
+    limited_rows = [row for row in measured if row.limit]
+    if not limited_rows:
+        return ""
+
+    excesses = [f"{row.title} ({row.worst} on {row.member}, limit {row.limit})" for row in limited_rows if row.is_high]
+    if not excesses:
+        return f"No measurement exceeded its limit ({count_text(len(limited_rows))} checked)."
+    others = " The other measurements stayed within their limits." if len(excesses) < len(limited_rows) else ""
+    return f"Above the limit at times, without causing an incident: {names_text(excesses)}.{others}"
 
 
 def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: Sequence[str]) -> str:
-    found = {
-        line.name
-        for graph in curves
-        if graph.keys[0] in GRAPHS
-        for _shown, lines in graph.graphs(summary.end)
-        for line, _curve in lines
-    }
+    measured_nodes: set[str] = set()
+    for graph in curves:
+        if graph.keys[0] in GRAPHS:
+            for _definition, lines in graph.graphs(summary.end):
+                measured_nodes.update(line.name for line, _curve in lines)
+    other_nodes = [node for node in summary.end.members if node not in measured_nodes]
+
     sentences = [f"Not measured: {names_text(missing)}."] if missing else []
-    if found and (nodes := [node for node in summary.end.members if node not in found]):
-        sentences.append(f"Nothing was measured on {members_text(nodes)}.")
+    if measured_nodes and other_nodes:
+        sentences.append(f"Nothing was measured on {members_text(other_nodes)}.")
     return " ".join(sentences)
 
 
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
     """Return the labels of the rules that need special data and have no graph: those that had it, and the others."""
-    known = rules_for(sessions[-1].end.source)
-    rules = [rule for rule in known if rule.can_see is not takes_part and not rule.graphs]
-    seen = {
-        rule.label
-        for facts in _facts_at_ends(sessions)
-        for rule in rules
-        if all(rule.can_see(facts, node) for node in facts.members)
-    }
+    all_rules = rules_for(sessions[-1].end.source)
+    rules = [rule for rule in all_rules if rule.can_see is not takes_part and not rule.graphs]
+    checked_labels: set[str] = set()
+    for facts in _facts_at_ends(sessions):
+        for rule in rules:
+            if all(rule.can_see(facts, node) for node in facts.members):
+                checked_labels.add(rule.label)
+
     # Another rule can find the same fault in other data.
-    covered = {rule.label for rule in known if any(key in measured for key in _keys(rule))}
-    unseen = {rule.label for rule in rules} - seen - covered
-    return [f"“{label}”" for label in sorted(seen)], [f"“{label}”" for label in sorted(unseen)]
+    covered_labels = {rule.label for rule in all_rules if any(key in measured for key in _graph_keys(rule))}
+    unchecked_labels = {rule.label for rule in rules} - checked_labels - covered_labels
+    return [f"“{label}”" for label in sorted(checked_labels)], [f"“{label}”" for label in sorted(unchecked_labels)]
 
 
-def _keys(rule: Rule) -> list[str]:
+def _graph_keys(rule: Rule) -> list[str]:
     return [graph.key if isinstance(graph, Graph) else graph for graph in rule.graphs]
 
 

@@ -42,16 +42,16 @@ _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """No line connects samples that are further apart, also if their series has no break there."""
 _NAME_GAP: Final = 16
 _MAX_SENDERS: Final = 100
-"""With more changes, their colours cannot be told apart."""
+"""With more changes of the sender, their colours cannot be told apart."""
 _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
 _MAX_TICKS: Final = 8
 _MIN_WIDTH: Final = 0.15
-"""In percent. A shorter part of a lane gets this width, or joins the one before if that looks the same."""
+"""A shorter part of a lane gets this width in percent, or joins the part before it if that looks the same."""
 _NAMED_WIDTH: Final = 2
-"""In percent. A time without a leader gets a label from this width on, even if the label is wider."""
+"""A time without a leader gets a label from this width in percent on, even if the label is wider."""
 Range = tuple[EpochNs, EpochNs]
-"""The start, and the end, which is not included."""
+"""A time range consists of its start and its end, which is excluded."""
 
 
 def percent(at_ns: EpochNs, span: Range) -> float:
@@ -74,8 +74,8 @@ def axis_ticks(span: Range, clock: TimeFormatter) -> list[AxisLabel]:
     since_s = span[0] / NS
     until_s = span[1] / NS
     labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
-    found = [AxisLabel(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
-    return [tick for tick in found if 3 <= tick.x <= 97]
+    ticks = [AxisLabel(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
+    return [tick for tick in ticks if 3 <= tick.x <= 97]
 
 
 # --- Lanes ------------------------------------------------------------------------------------------------------------
@@ -103,13 +103,13 @@ class Bar:
 
 def _periods(summary: RangeSummary) -> Iterator[Period]:
     for part in summary.sessions:
-        marks = tuple(row.incident for row in summary.incidents if row.end_ns > part.since_ns)
+        incidents = tuple(row.incident for row in summary.incidents if row.end_ns > part.since_ns)
         yield Period(
             since_ns=part.since_ns,
             until_ns=part.until_ns,
             state=structs.replace(part.end, role_spans=part.roles),
             series={},
-            incidents=marks,
+            incidents=incidents,
         )
 
 
@@ -118,9 +118,8 @@ def _lane(parts: Iterable[Part], span: Range, clock: TimeFormatter) -> list[Bar]
     for part in parts:
         if part.since_ns < span[1]:
             times = max(part.since_ns, span[0]), min(part.until_ns, span[1])
-            add_bar(
-                bars, part.kind, times, span, clock, with_term(part.word, part.term if part.kind == "leader" else None)
-            )
+            name = with_term(part.word, part.term if part.kind == "leader" else None)
+            add_bar(bars, part.kind, times, span, clock, name)
     return bars
 
 
@@ -135,9 +134,10 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: TimeFo
         clock: Formats the times in the tooltip.
         name: The beginning of the tooltip, and the label for the kinds that have one.
     """
-    x = percent(times[0], span)
-    end = percent(times[1], span)
-    since_ns = times[0]
+    since_ns, until_ns = times
+    x = percent(since_ns, span)
+    end = percent(until_ns, span)
+
     last = bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
         if last.text in ("", name):
@@ -145,9 +145,10 @@ def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: TimeFo
             since_ns = bars.pop().since_ns
         elif last.width <= _MIN_WIDTH:  # too narrow to be seen
             x = bars.pop().x
+
     is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
     text = name if is_named else ""
-    title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {duration_text(times[1] - since_ns)}"
+    title = f"{name}, {clock.time(since_ns)} to {clock.time(until_ns)}, {duration_text(until_ns - since_ns)}"
     width = round(max(end - x, _MIN_WIDTH), 2)
     bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))
 
@@ -207,10 +208,12 @@ class Curve:
         values = values[is_within]
         if not len(times_s):
             return
+
         self.samples += len(times_s)
         is_connected = np.diff(times_s, prepend=self._last_s) <= max_gap_s
         is_connected &= ~np.isin(times_s, breaks_s)
         self._last_s = float(times_s[-1])
+
         columns = ((times_s - since_s) / (until_s - since_s) * COLUMNS).astype(np.int64)
         is_first = np.isinf(self._low[columns]) & (np.diff(columns, prepend=-1) > 0)
         self._is_connected[columns[is_first]] = is_connected[is_first]
@@ -233,9 +236,9 @@ class Curve:
 
         Both samples have the time of the middle of the slice, in seconds since the epoch.
         """
-        at = np.array(self.columns)
-        times_s = self._span[0] / NS + (at + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
-        return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[at].ravel(), np.empty(0))
+        columns = np.array(self.columns)
+        times_s = self._span[0] / NS + (columns + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
+        return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[columns].ravel(), np.empty(0))
 
     def usual(self, unusual: Sequence[SpanS]) -> float | None:
         """Return the `usual_value` outside of these times."""
@@ -252,20 +255,27 @@ class Curve:
             is_stepped: Connect the columns with steps instead of slopes.
             within: Only this time is drawn, in epoch seconds.
         """
-        points: list[str] = []
         lows = self.low
         highs = self.high
         is_connected = self._is_connected | np.isfinite(self._held)
         first, end = ((at_s * NS - self._span[0]) / (self._span[1] - self._span[0]) * COLUMNS for at_s in within)
-        for column in (column for column in self.columns if first < column + 1 <= end):
+
+        commands: list[str] = []
+        for column in self.columns:
+            if not first < column + 1 <= end:
+                continue
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
-            joint = "L" if points and is_connected[column] else "M"
-            if is_stepped and joint == "L":
-                points.append(f"H{x:.1f}")
             low = y_of(lows[column])
             high = y_of(highs[column])
-            points.append(f"{joint}{x:.1f} {low:.1f}" + (f"V{high:.1f}" if high < low - 0.05 else "h0.1"))
-        return "".join(points)
+            if not commands or not is_connected[column]:
+                move = "M"
+            elif is_stepped:
+                move = f"H{x:.1f}L"
+            else:
+                move = "L"
+            stroke = f"V{high:.1f}" if high < low - 0.05 else "h0.1"
+            commands.append(f"{move}{x:.1f} {low:.1f}{stroke}")
+        return "".join(commands)
 
 
 Lines = list[tuple[GraphLine, Curve]]
@@ -283,7 +293,7 @@ class Curves:
         self.span = span
         self.keys = keys
         self._curves: dict[SeriesKey, Curve] = {}
-        self._known: set[SeriesKey] = set()
+        self._last_keys: set[SeriesKey] = set()
         self.senders = set(senders_of(()))
 
     def add(self, store: SeriesSource, until_ns: EpochNs, *, is_new_run: bool = False) -> None:
@@ -297,13 +307,16 @@ class Curves:
         if is_new_run:
             for curve in self._curves.values():
                 curve.end_line()
+
         keys = set(store.keys())
-        wanted = set[SeriesKey]()
-        if keys != self._known:
-            self._known = keys
-            wanted = {line.key for shown in self._definitions(keys) for line in shown.lines(keys, ClusterState())}
+        needed_keys = set[SeriesKey]()
+        if keys != self._last_keys:
+            self._last_keys = keys
+            for definition in self._definitions(keys):
+                needed_keys.update(line.key for line in definition.lines(keys, ClusterState()))
+
         for key in sorted(keys):
-            if key in wanted and key not in self._curves and len(self._curves) < MAX_CURVES:
+            if key in needed_keys and key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
             if key in self._curves and (series := store.get(key)) is not None:
                 max_gap_s = math.inf if series.ends_s else _MAX_GAP_S  # its samples say how long they hold
@@ -318,13 +331,14 @@ class Curves:
         Latency without percentiles has a graph per kind of RPC.
         """
         curves = {key: curve for key, curve in self._curves.items() if curve.columns}
-        for shown in self._definitions(curves):
-            if lines := [(line, curves[line.key]) for line in shown.lines(curves, state) if line.key in curves]:
-                yield shown, lines
+        for definition in self._definitions(curves):
+            lines = [(line, curves[line.key]) for line in definition.lines(curves, state) if line.key in curves]
+            if lines:
+                yield definition, lines
 
     def _definitions(self, series: Collection[SeriesKey]) -> list[GraphDefinition]:
-        known = source_graphs(series)
-        return [shown for key in self.keys for shown in known if shown.key == key]
+        definitions = source_graphs(series)
+        return [definition for key in self.keys for definition in definitions if definition.key == key]
 
 
 def y_on(axis: AxisRange, value: float) -> float:
@@ -374,8 +388,8 @@ class ReportGraph(NamedTuple):
 
 
 def graph(
-    shown: GraphDefinition,
-    found: Lines,
+    definition: GraphDefinition,
+    lines: Lines,
     span: Range,
     colours: Mapping[str, MemberColour],
     during: Range | None,
@@ -387,8 +401,8 @@ def graph(
     """Lay out one graph of the report.
 
     Args:
-        shown: The definition of the graph.
-        found: Its lines, as `Curves.graphs` yields them.
+        definition: What the graph shows.
+        lines: Its lines, as `Curves.graphs` yields them.
         span: Start and end of the time axis.
         colours: The colours by member name.
         during: Start and end of the incident whose extreme is shown; None for the peak of the whole range.
@@ -396,49 +410,80 @@ def graph(
         unusual: The times that *usually* leaves out.
         senders: The result of `senders_of`.
     """
-    names = list(dict.fromkeys(line.name for line, _ in found))[:_MAX_LINES]  # a member can have several series
-    found = [(line, curve) for line, curve in found if line.name in names and line.is_drawn]
-    row = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found]))
-    state = ClusterState()
-    period = Period(*span, state, {line.key: curve.extremes() for line, curve in found}, ())
-    half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2
-    focus_s = during and (during[0] / NS - half_column_s, during[1] / NS + half_column_s)
-    row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
+    names = list(dict.fromkeys(line.name for line, _ in lines))[:_MAX_LINES]  # a member can have several series
+    lines = [(line, curve) for line, curve in lines if line.name in names and line.is_drawn]
+    row = _graph_row(definition, lines, span, during, affected)
     axis = row.axis
+
+    read_lines = [visible.line for visible in row.read_lines]
+    main_lines = [(line, curve) for line, curve in lines if line in read_lines] or lines
     reading = row.extreme() or GraphReading()
-    y_of = partial(y_on, row.axis)
-    main = [(line, curve) for line, curve in found if line in [read.line for read in row.read_lines]] or found
-    worst_line, worst = max(main, key=lambda pair: (pair[0].name == reading.line, pair[1].high.max()))
+    candidates = [(line, curve) for line, curve in main_lines if line.name == reading.line] or main_lines
+    worst_line, worst_curve = max(candidates, key=lambda pair: pair[1].high.max())
     if during is None and not worst_line.key.is_bound:
-        reading = GraphReading(shown.value_text(worst.high.max()), extreme="peak")
+        reading = GraphReading(definition.value_text(worst_curve.high.max()), extreme="peak")
     if reading.extreme:
-        usual = worst.usual(unusual)
-        detail = "" if usual is None else f"usually {shown.usual_text(usual)}"
-        reading = reading._replace(detail=detail, extreme=reading.extreme + (" in the incident" if during else ""))
-    lines: list[DrawnLine] = []
-    for series, curve in found:
-        owners = [*(senders if series.has_sender else [(0, series.name)]), (math.inf, "")]
-        for (since_s, node), (until_s, _next) in reversed(list(pairwise(owners))):
-            colour = _BOUND_COLOUR if series.key.is_bound else colours.get(node)
-            if series.has_sender:
-                colour = (colour or _BOUND_COLOUR)._replace(stroke="dashed" if series.is_total else "solid")
-            name = series.name if all(line.name != series.name for line in lines) else ""
-            if path := curve.path(y_of, is_stepped=shown.is_stepped, within=(since_s, until_s)):
-                lines.append(DrawnLine(name, path, y_of(curve.high[curve.columns[-1]]), colour))
-    named = sorted((line for line in lines if line.name), key=lambda line: line.y)
-    for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
-        line.y = y
-    is_high = max(curve.high.max() for _line, curve in main) > shown.threshold > axis.low
+        usual = worst_curve.usual(unusual)
+        detail = "" if usual is None else f"usually {definition.usual_text(usual)}"
+        word = f"{reading.extreme} in the incident" if during else reading.extreme
+        reading = reading._replace(detail=detail, extreme=word)
+
+    is_high = max(curve.high.max() for _line, curve in main_lines) > definition.threshold > axis.low
     return ReportGraph(
-        title=shown.title,
+        title=definition.title,
         extreme=reading.value,
         word=reading.extreme,
         usual=reading.detail,
-        lines=lines,
-        ticks=[(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(shown.quantity.tick, 5)],
-        threshold=(y_of(shown.threshold), shown.threshold_text) if is_high else None,
+        lines=_drawn_lines(lines, axis, colours, senders, is_stepped=definition.is_stepped),
+        ticks=[(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(definition.quantity.tick, 5)],
+        threshold=(y_on(axis, definition.threshold), definition.threshold_text) if is_high else None,
         is_log=axis.is_log,
     )
+
+
+def _graph_row(
+    definition: GraphDefinition, lines: Lines, span: Range, during: Range | None, affected: tuple[str, ...]
+) -> GraphRow:
+    """Load the extremes of the curves into the window's model of a graph, which computes the axis and the reading."""
+    focus_s = None
+    if during is not None:
+        half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2  # the extremes are in the middle of their columns
+        focus_s = during[0] / NS - half_column_s, during[1] / NS + half_column_s
+
+    state = ClusterState()
+    period = Period(*span, state, series={line.key: curve.extremes() for line, curve in lines}, incidents=())
+    row = GraphRow(replace(definition, lines=lambda _keys, _state: [line for line, _curve in lines]))
+    row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
+    return row
+
+
+def _drawn_lines(
+    lines: Lines,
+    axis: AxisRange,
+    colours: Mapping[str, MemberColour],
+    senders: Sequence[tuple[float, str]],
+    *,
+    is_stepped: bool,
+) -> list[DrawnLine]:
+    """Return the paths with their labels. A line with a sender is drawn in pieces, each in its sender's colour."""
+    y_of = partial(y_on, axis)
+    pieces: list[DrawnLine] = []
+    for line, curve in lines:
+        owners = senders if line.has_sender else [(0, line.name)]
+        stretches = list(pairwise([*owners, (math.inf, "")]))
+        for (since_s, node), (until_s, _next_node) in reversed(stretches):  # the newest piece gets the label
+            colour = _BOUND_COLOUR if line.key.is_bound else colours.get(node)
+            if line.has_sender:
+                colour = (colour or _BOUND_COLOUR)._replace(stroke="dashed" if line.is_total else "solid")
+            name = "" if any(piece.name == line.name for piece in pieces) else line.name
+            if path := curve.path(y_of, is_stepped=is_stepped, within=(since_s, until_s)):
+                pieces.append(DrawnLine(name, path, y_of(curve.high[curve.columns[-1]]), colour))
+
+    named_pieces = sorted((piece for piece in pieces if piece.name), key=lambda piece: piece.y)
+    positions = spread([piece.y for piece in named_pieces], _NAME_GAP)
+    for piece, y in zip(named_pieces, positions, strict=True):
+        piece.y = y
+    return pieces
 
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:
@@ -464,7 +509,6 @@ class Chart(NamedTuple):
         graphs: The graphs that have data.
         shades: The outages and the times without data.
         ticks: The labels of the time axis.
-            in percent of the time axis.
     """
 
     lanes: Sequence[tuple[str, Sequence[Bar]]]
@@ -492,37 +536,34 @@ def chart(
     """
     span = curves.span
     periods = list(_periods(summary))
-    leads = leader_lane(periods, span[0])
-    members = member_lanes(periods, leads, span[0])
+    leader_parts = leader_lane(periods, span[0])
+    members = member_lanes(periods, leader_parts, span[0])
     nodes = list(members)
     lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
-    if (faults := list(_fault_lane(rows, span))) or lanes:
+    faults = list(_fault_lane(rows, span))
+    if faults or lanes:
         lanes.append(("Faults", faults))
-    colours = member_colours(nodes)
-    during = None if description is None else description.span_ns
+
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
-    found = [*missing, *bands(periods, *span)]
-    outages = [band for band in found if band.outage]
+    all_bands = [*missing, *bands(periods, *span)]
+    outages = [band for band in all_bands if band.outage]
     if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
         lanes.append(("No writes", _shades(outages, span, clock)))
+
+    colours = member_colours(nodes)
+    during = None if description is None else description.span_ns
+    affected = () if description is None else description.incident.nodes
+    senders = sorted(curves.senders) if len(curves.senders) <= _MAX_SENDERS else senders_of(())
     graphs = [
-        graph(
-            shown,
-            lines,
-            span,
-            colours,
-            during,
-            description.incident.nodes if description else (),
-            unusual=unusual_spans(rows),
-            senders=sorted(curves.senders) if len(curves.senders) <= _MAX_SENDERS else senders_of(()),
-        )
-        for shown, lines in curves.graphs(summary.end)
+        graph(definition, lines, span, colours, during, affected, unusual=unusual_spans(rows), senders=senders)
+        for definition, lines in curves.graphs(summary.end)
     ]
+
     return Chart(
         lanes=lanes,
         more_lanes=max(0, len(nodes) - MAX_LANES),
         graphs=graphs,
-        shades=_shades(found, span, clock),
+        shades=_shades(all_bands, span, clock),
         ticks=axis_ticks(span, clock),
     )
 
@@ -544,19 +585,27 @@ def _fault_lane(rows: Sequence[Row], span: Range) -> Iterator[Bar]:
             )
 
 
-def _shades(found: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Bar]:
+def _shades(all_bands: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Bar]:
     """Return the times without data or without writes. Of those in the same place, only the longest is kept."""
     bars: dict[tuple[str, int, int], Bar] = {}
-    for band in sorted(found, key=lambda band: band.until_ns - band.since_ns):
-        outage = band.outage
-        title = f"{clock.time(outage.began_ns[1])}: {outage.phrase}" if outage else "no data"
-        for kind, times in (("hatch", None if outage else band[:2]), ("stop", band.proved_ns)):
-            if times and times[0] < span[1] and times[1] >= span[0]:
-                x = min(percent(times[0], span), 100 - _MIN_WIDTH)
-                width = max(percent(times[1], span) - x, _MIN_WIDTH)
-                text = outage.text if outage and kind == "stop" else ""
-                place = kind, round(x / _MIN_WIDTH), round(width / _MIN_WIDTH)
-                bars[place] = Bar(
-                    kind=kind, x=round(x, 2), width=round(width, 2), text=text, title=title, since_ns=times[0]
-                )
+    for band in sorted(all_bands, key=lambda band: band.until_ns - band.since_ns):
+        if band.outage is None:
+            since_ns = band.since_ns
+            until_ns = band.until_ns
+            kind = "hatch"
+            text = ""
+            title = "no data"
+        elif band.proved_ns is not None:
+            since_ns, until_ns = band.proved_ns
+            kind = "stop"
+            text = band.outage.text
+            title = f"{clock.time(band.outage.began_ns[1])}: {band.outage.phrase}"
+        else:
+            continue
+
+        if since_ns < span[1] and until_ns >= span[0]:
+            x = min(percent(since_ns, span), 100 - _MIN_WIDTH)
+            width = max(percent(until_ns, span) - x, _MIN_WIDTH)
+            place = kind, round(x / _MIN_WIDTH), round(width / _MIN_WIDTH)
+            bars[place] = Bar(kind, x=round(x, 2), width=round(width, 2), text=text, title=title, since_ns=since_ns)
     return [bars[place] for place in sorted(bars)]

@@ -33,7 +33,7 @@ from helios_protocol.timestamps import EpochNs
 MAX_INCIDENT_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
 _SAMPLES_SHARE: Final = 0.7
-"""Shares of the progress bar."""
+"""Reading the sessions and the samples takes these shares of the progress bar."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -90,9 +90,9 @@ def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None,
         span = _recorded_range(manifest, since_ns, until_ns)
         missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
         parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
-        read = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
+        sessions = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
         job.update(_SESSIONS_SHARE)
-        yield RecordedRange(reader, manifest, span, report_summary.summarize_range(read, missing))
+        yield RecordedRange(reader, manifest, span, report_summary.summarize_range(sessions, missing))
 
 
 def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:
@@ -114,25 +114,26 @@ def _read_session(reader: JournalReader, part: TimeSlice, span: Range, *, is_las
     after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
     # If the run continues after the range, its last state is valid until the end of the range.
     until_ns = span[1] if is_last and not part.is_ended else part.last_ns
-    found: list[Event] = []
-    wanted = EventFilter(types=INCIDENT_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
-    for block in Search(reader, wanted).events():
+
+    events: list[Event] = []
+    incident_filter = EventFilter(types=INCIDENT_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
+    for block in Search(reader, incident_filter).events():
         # Without the raw messages, which need much more memory than the rest.
-        found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
-        job.update(
-            _SESSIONS_SHARE * max(0, (found[-1].at_ns if found else part.first_ns) - span[0]) / (span[1] - span[0])
-        )
-        if len(found) >= MAX_INCIDENT_EVENTS:
+        events += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
+        read_until_ns = events[-1].at_ns if events else part.first_ns
+        job.update(_SESSIONS_SHARE * max(0, read_until_ns - span[0]) / (span[1] - span[0]))
+        if len(events) >= MAX_INCIDENT_EVENTS:
             break
+
     since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
-    is_cut = len(found) >= MAX_INCIDENT_EVENTS
+    is_cut = len(events) >= MAX_INCIDENT_EVENTS
     roles = all_roles(reader, part.run, part.first_ns, after.state)
     return RecordedPart(
         since_ns=since_ns,
         until_ns=until_ns,
         begin=begin.state,
         end=after.state,
-        events=found,
+        events=events,
         roles=roles,
         is_cut=is_cut,
     )

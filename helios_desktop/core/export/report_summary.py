@@ -152,32 +152,38 @@ def headline(summary: RangeSummary, doubts: Sequence[str] = ()) -> tuple[str, st
         if not summary.has_leaders:
             return "Unknown", f"No {summary.end.server} reported a leader in this range."
         if doubts:
-            return doubts[0], " ".join(
-                f"{fact}." for fact in (*doubts[1:], f"No fault of a {summary.end.noun} was recorded")
-            )
+            title, *facts = doubts
+            facts.append(f"No fault of a {summary.end.noun} was recorded")
+            return title, " ".join(f"{fact}." for fact in facts)
         title = SOURCES[summary.end.source].wording.no_incidents
         return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
+
     main = max(reversed(summary.incidents), key=importance)
-    incident = main.incident
-    more = len(summary.incidents) - 1
-    reason = [f"There were {len(summary.incidents)} incidents." if more else main.row.sentence]
-    if _danger(worst := max(incident.faults, key=_danger)):
-        title = "Data may have been lost" if worst.is_probable else _DATA_TITLES[worst.cause]
-    elif incident.outage is not None:
-        count = count_interruptions(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
-        title = capitalized(incident.outage.phrase, *incident.names) + incident.outage.among(count)
-    elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
-        title = "Writes were slow"
-    elif all(row.incident.wrote and row.incident.is_begin_seen for row in summary.incidents):
-        title = "Writes continued"
-    else:
-        title = "No outage was seen"
-    if not summary.outages and (idle := sum(not row.incident.wrote for row in summary.incidents)):
-        during = f"{idle} of the incidents" if more else "it"
-        reason.append(f"No write was seen during {during}, so it is unknown whether writes worked.")
+    title = _impact_title(summary, main.incident)
     # A time without data can hide a longer outage than any that was seen.
     title += "".join(f"; {doubt.lower()}" for doubt in doubts if doubt.startswith(NO_DATA_FOR))
-    return title, " ".join([*reason, _resolution(summary)]).rstrip()
+
+    has_several = len(summary.incidents) > 1
+    sentences = [f"There were {len(summary.incidents)} incidents." if has_several else main.row.sentence]
+    idle_count = sum(not row.incident.wrote for row in summary.incidents)
+    if idle_count and not summary.outages:
+        during = f"{idle_count} of the incidents" if has_several else "it"
+        sentences.append(f"No write was seen during {during}, so it is unknown whether writes worked.")
+    return title, " ".join([*sentences, _resolution(summary)]).rstrip()
+
+
+def _impact_title(summary: RangeSummary, main: Incident) -> str:
+    worst_fault = max(main.faults, key=_danger)
+    if _danger(worst_fault):
+        return "Data may have been lost" if worst_fault.is_probable else _DATA_TITLES[worst_fault.cause]
+    if main.outage is not None:
+        count = count_interruptions(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
+        return capitalized(main.outage.phrase, *main.names) + main.outage.among(count)
+    if any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
+        return "Writes were slow"
+    if all(row.incident.wrote and row.incident.is_begin_seen for row in summary.incidents):
+        return "Writes continued"
+    return "No outage was seen"
 
 
 def _resolution(summary: RangeSummary) -> str:
