@@ -49,9 +49,9 @@ def bands(periods: Sequence[Period], since_ns: EpochNs, until_ns: EpochNs) -> li
         since_ns: The start of the range.
         until_ns: The end of the range, which is excluded.
     """
-    found = bands_between(periods)
-    found += (band for period in periods for band in _bands_of(period))
-    return [band for band in found if band.until_ns >= max(since_ns, band.since_ns) and band.since_ns < until_ns]
+    all_bands = bands_between(periods)
+    all_bands += (band for period in periods for band in _bands_of(period))
+    return [band for band in all_bands if band.until_ns >= max(since_ns, band.since_ns) and band.since_ns < until_ns]
 
 
 def bands_between(periods: Sequence[Period]) -> list[Band]:
@@ -84,13 +84,15 @@ def _bands_of(period: Period) -> Iterator[Band]:
 
 @lru_cache(maxsize=16)
 def _ended_bands(outages: tuple[Outage, ...], first_ns: int) -> list[Band]:
-    """They are kept from frame to frame: a bad night has thousands."""
+    """These bands are kept from frame to frame: a bad night has thousands."""
     return [_outage_band(outage, first_ns, outage.ended_ns or outage.lasted_until_ns, False) for outage in outages]
 
 
 def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:
     end_ns = min(outage.ended_ns or last_ns, last_ns)
-    is_going_on = outage.ended_ns is None and (is_stopped or (not outage.is_proved and outage.is_lasting))
-    proved_ns = max(outage.began_ns[1], first_ns), end_ns if is_going_on else min(outage.lasted_until_ns, end_ns)
+    is_suspected = not outage.is_proved and outage.is_lasting
+    is_going_on = outage.ended_ns is None and (is_stopped or is_suspected)
+    proved_until_ns = end_ns if is_going_on else min(outage.lasted_until_ns, end_ns)
+    proved_ns = max(outage.began_ns[1], first_ns), proved_until_ns
     is_red = outage.is_harmful and proved_ns[0] <= proved_ns[1]
     return Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)

@@ -54,10 +54,10 @@ ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
 _APPEND_ENTRIES: Final = "append_entries"
-_BOTH: Final = "p50 and p99"
+_P50_AND_P99: Final = "p50 and p99"
 _STATISTICS: Final = {
     "p99": "99th percentile of the last 100 RPCs",
-    _BOTH: "Median (faint) and 99th percentile of the last 100 RPCs",
+    _P50_AND_P99: "Median (faint) and 99th percentile of the last 100 RPCs",
     "p90": "90th percentile of the last 100 RPCs",
     "p50": "Median of the last 100 RPCs",
     "avg": "Average of the RPCs",
@@ -192,7 +192,8 @@ class GraphDefinition:
             usual: The median. A peak far above it leads to a log scale; 0 keeps the scale linear.
         """
         is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
-        values = np.append(values, self.threshold) if self.is_own_threshold else values
+        if self.is_own_threshold:
+            values = np.append(values, self.threshold)
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped, is_log=self.is_log)
 
     def usual_text(self, value: float) -> str:
@@ -206,13 +207,6 @@ class GraphDefinition:
 
 def standard_graphs() -> list[GraphDefinition]:
     """Return the built-in graphs, which no rule declares: latency, round trip, commits, lag and term."""
-    lag = (
-        "Entries that the leader has committed and the follower has not. "
-        "≈ estimates when the follower will have caught up, from how fast the lag shrank "
-        "in the last 30\N{NO-BREAK SPACE}s."
-    )
-    term = "Highest reported term. Each step is the start of an election."
-    round_trip = "Network round trip from the leader to each follower. etcd publishes an average twice per minute."
     latency = _percentile_graph(("", ALL_RPCS), "p99")  # its title names no RPC
     return [
         latency,
@@ -221,7 +215,9 @@ def standard_graphs() -> list[GraphDefinition]:
             title="Average round trip",
             quantity=LATENCIES,
             lines=partial(_by_name, "round_trip"),
-            explanation=round_trip,
+            explanation=(
+                "Network round trip from the leader to each follower. etcd publishes an average twice per minute."
+            ),
             caption="From the leader to each follower, moving average",
             highest=latency.highest,
             placeholder=lambda state: (
@@ -233,10 +229,10 @@ def standard_graphs() -> list[GraphDefinition]:
             is_of_followers=True,
         ),
         GraphDefinition(
-            COMMIT_RATE,
-            "Commits",
-            RATES,
-            _commit_lines,
+            key=COMMIT_RATE,
+            title="Commits",
+            quantity=RATES,
+            lines=_commit_lines,
             topic=Topic.STATUS,
             placeholder=lambda state: (
                 f"No commit rate yet: it needs two status messages (one every {_period_text(state)})."
@@ -248,7 +244,11 @@ def standard_graphs() -> list[GraphDefinition]:
             title="Lag",
             quantity=COUNTS,
             lines=partial(_by_name, "lag"),
-            explanation=lag,
+            explanation=(
+                "Entries that the leader has committed and the follower has not. "
+                "≈ estimates when the follower will have caught up, from how fast the lag shrank "
+                "in the last 30\N{NO-BREAK SPACE}s."
+            ),
             topic=Topic.STATUS,
             note=_catch_up_text,
             placeholder=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
@@ -259,7 +259,7 @@ def standard_graphs() -> list[GraphDefinition]:
             title="Term",
             quantity=COUNTS,
             lines=_term_lines,
-            explanation=term,
+            explanation="Highest reported term. Each step is the start of an election.",
             topic=Topic.STATUS,
             is_stepped=True,
         ),
@@ -268,11 +268,12 @@ def standard_graphs() -> list[GraphDefinition]:
 
 def _period_text(state: ClusterState) -> str:
     """Return how often a status arrives."""
-    return amount_text(max(observer.capabilities.status_period_ns for observer in state.observers.values()) / NS, "s")
+    period_ns = max(observer.capabilities.status_period_ns for observer in state.observers.values())
+    return amount_text(period_ns / NS, "s")
 
 
 def _stats_in(statistic: str) -> Sequence[str]:
-    return ("p50", "p99") if statistic == _BOTH else (statistic,)
+    return ("p50", "p99") if statistic == _P50_AND_P99 else (statistic,)
 
 
 def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, list[str]]:
@@ -282,20 +283,31 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
         The statistics by kind of RPC, such as `{"append_entries": ["p99", "p50"]}`. The first kind and the first
         statistic are the defaults.
     """
-    reports = filter(None, (observer.report.latency for observer in state.observers.values()))
-    has_kinds = any(peer.append_entries for report in reports for peer in (report.value.peers or {}).values())
     stats: dict[str, set[str]] = {}
     for key in keys:
         if key.kind in ("peer", "rpc"):
             stats.setdefault(_rpc_of(key), set()).add(key.stat)
-    choices = {
-        rpc or _APPEND_ENTRIES: [name for name in _STATISTICS if stats[rpc].issuperset(_stats_in(name))]
-        for rpc in sorted(stats, key=lambda rpc: (has_kinds or rpc != ALL_RPCS, rpc))
-    }
+
+    # The mix of all RPCs is the default, unless a gateway sends values per kind.
+    rpcs = sorted(stats)
+    if ALL_RPCS in rpcs and not _has_latency_per_kind(state):
+        rpcs.remove(ALL_RPCS)
+        rpcs.insert(0, ALL_RPCS)
+
+    choices = {}
+    for rpc in rpcs:
+        choices[rpc or _APPEND_ENTRIES] = [name for name in _STATISTICS if stats[rpc].issuperset(_stats_in(name))]
     for rpc in range_rpcs(keys):
-        sent = (stat for stat in RANGE_STATS if SeriesKey("rpc_range", rpc, stat) in keys)
-        choices.setdefault(rpc, ["mean" if _has_totals(rpc, keys) else ", ".join(RANGE_STATS), *sent])
+        default = "mean" if _has_totals(rpc, keys) else ", ".join(RANGE_STATS)
+        sent_stats = (stat for stat in RANGE_STATS if SeriesKey("rpc_range", rpc, stat) in keys)
+        choices.setdefault(rpc, [default, *sent_stats])
     return choices
+
+
+def _has_latency_per_kind(state: ClusterState) -> bool:
+    reports = filter(None, (observer.report.latency for observer in state.observers.values()))
+    peer_tables = (report.value.peers or {} for report in reports)
+    return any(peer.append_entries for peers in peer_tables for peer in peers.values())
 
 
 def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:
@@ -306,39 +318,46 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
         rpc: A key of the choices, such as `append_entries`.
         statistic: One of the choices for that RPC, such as `p99`.
     """
-    stored = "" if rpc == _APPEND_ENTRIES else rpc
-    whole = dict(zip(range_rpcs(keys), range_graphs(keys), strict=True)).get(rpc)
-    if whole is None or any(key.kind in ("peer", "rpc") and (_rpc_of(key) or _APPEND_ENTRIES) == rpc for key in keys):
-        return _percentile_graph((stored,), statistic)
+    percentile_rpcs = {_rpc_of(key) or _APPEND_ENTRIES for key in keys if key.kind in ("peer", "rpc")}
+    if rpc in percentile_rpcs or rpc not in range_rpcs(keys):
+        stored_rpc = "" if rpc == _APPEND_ENTRIES else rpc
+        return _percentile_graph((stored_rpc,), statistic)
 
-    def lines(known: Collection[SeriesKey], known_state: ClusterState) -> Sequence[GraphLine]:
-        found = whole.lines(known, known_state)
-        return [line._replace(is_faint=False) for line in found if line.key.stat == statistic] or found
+    graph = _range_graph(rpc, keys)
 
-    caption = "as the gateway sends it" if statistic in RANGE_STATS else whole.caption
-    return replace(whole, lines=lines, caption=caption)
+    def lines(current_keys: Collection[SeriesKey], state: ClusterState) -> Sequence[GraphLine]:
+        all_lines = graph.lines(current_keys, state)
+        return [line._replace(is_faint=False) for line in all_lines if line.key.stat == statistic] or all_lines
+
+    caption = "as the gateway sends it" if statistic in RANGE_STATS else graph.caption
+    return replace(graph, lines=lines, caption=caption)
 
 
 def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
-    """`rpcs` has "" for AppendEntries. The other kinds have a value only when one was sent."""
-    is_rare = rpcs[0] not in ("", ALL_RPCS)
-    return GraphDefinition(
+    """Return the graph of one of `_STATISTICS`. In `rpcs`, "" stands for AppendEntries."""
+    graph = GraphDefinition(
         key=LATENCY,
-        title=f"{rpcs[0] if is_rare else 'Latency'} {statistic}",
+        title=f"Latency {statistic}",
         quantity=LATENCIES,
         lines=partial(_latency_lines, rpcs, _stats_in(statistic)),
         explanation=f"{_STATISTICS[statistic]} from the leader to each follower.",
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
         topic=Topic.LATENCY,
-        placeholder=(
-            (lambda _state: "No RPC of this kind was sent in this period.")
-            if is_rare
-            else partial(_latency_placeholder, is_mix=rpcs[0] == ALL_RPCS)
-        ),
-        threshold=SLOW_MS if statistic == "p50" and not is_rare else math.inf,
-        valid_s=math.inf if is_rare else FRESH_S,
+        placeholder=partial(_latency_placeholder, is_mix=rpcs[0] == ALL_RPCS),
+        threshold=SLOW_MS if statistic == "p50" else math.inf,
         is_of_followers=True,
+    )
+    if rpcs[0] in ("", ALL_RPCS):
+        return graph
+
+    # The other kinds are rare, and have a value only when such an RPC was sent.
+    return replace(
+        graph,
+        title=f"{rpcs[0]} {statistic}",
+        placeholder=lambda _state: "No RPC of this kind was sent in this period.",
+        threshold=math.inf,
+        valid_s=math.inf,
     )
 
 
@@ -346,12 +365,14 @@ def _latency_placeholder(state: ClusterState, *, is_mix: bool = False) -> str:
     leader = state.health.leader
     servers = [observer for observer in state.observers.values() if observer.node is not None]
     if leader is None:
-        if len(servers) != 1 or not servers[0].report.has_role(Role.FOLLOWER) or servers[0].capabilities.names_leader:
+        is_single_follower = len(servers) == 1 and servers[0].report.has_role(Role.FOLLOWER)
+        if not is_single_follower or servers[0].capabilities.names_leader:
             return "No data: latency is measured by the leader, and no leader is known."
         return (
             "No data: latency is measured by the leader, and the leader is unknown. This is the gateway of "
             f"{servers[0].node}, a follower. Add the gateways of the other nodes to this connection."
         )
+
     if not all(observer.capabilities.reports_latency for observer in servers):
         return "No data: the members do not report the latency of their RPCs."
     if state.members.keys() == {leader}:
@@ -367,18 +388,17 @@ def _latency_lines(
     rpcs: Sequence[str], stats: Sequence[str], keys: Collection[SeriesKey], _state: ClusterState
 ) -> list[GraphLine]:
     """Return a line per follower and statistic; one for all followers if the gateway reports no more."""
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat in stats and _rpc_of(key) in rpcs]
-    found = [key for key in found if key.observer == found[0].observer]
-    peers = [key for key in found if key.kind == "peer"]
-    return [
-        GraphLine(
-            (key.name if peers else "followers") + (f" {key.stat}" if len(stats) > 1 else ""),
-            key,
-            is_member=bool(peers),
-            is_faint=key.stat != stats[-1],
-        )
-        for key in peers or found[: len(stats)]
-    ]
+    matching_keys = [key for key in _keys(keys, "peer", "rpc") if key.stat in stats and _rpc_of(key) in rpcs]
+    matching_keys = [key for key in matching_keys if key.observer == matching_keys[0].observer]
+    peer_keys = [key for key in matching_keys if key.kind == "peer"]
+
+    lines = []
+    for key in peer_keys or matching_keys[: len(stats)]:
+        name = key.name if peer_keys else "followers"
+        if len(stats) > 1:
+            name += f" {key.stat}"
+        lines.append(GraphLine(name, key, is_member=bool(peer_keys), is_faint=key.stat != stats[-1]))
+    return lines
 
 
 def _rpc_of(key: SeriesKey) -> str:
@@ -387,7 +407,8 @@ def _rpc_of(key: SeriesKey) -> str:
 
 
 def _commit_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    return [GraphLine("cluster", key, is_member=False) for key in _keys(keys, "commit_rate")[:1]]
+    rate_keys = _keys(keys, "commit_rate")
+    return [GraphLine("cluster", rate_keys[0], is_member=False)] if rate_keys else []
 
 
 def _term_lines(_keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
@@ -399,8 +420,10 @@ def _by_name(kind: SeriesKind, keys: Collection[SeriesKey], _state: ClusterState
 
 
 def _catch_up_text(lag: Sampled, at_s: float) -> str:
-    found = value_at(lag, at_s)
-    left_s = None if found is None or found[1] <= IN_FLIGHT_LAG else catch_up_s(lag, at_s)
+    sample = value_at(lag, at_s)
+    if sample is None or sample[1] <= IN_FLIGHT_LAG:
+        return ""
+    left_s = catch_up_s(lag, at_s)
     return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
 
 
@@ -419,20 +442,20 @@ def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """Return each graph that a rule declares, if `keys` has a series of measured values for that graph."""
-    known = {key.name for key in keys if key.kind == "measured"}
+    measured_names = {key.name for key in keys if key.kind == "measured"}
     return [
         GraphDefinition(
-            graph.key,
-            graph.title,
-            _BY_UNIT[graph.unit],
-            partial(_by_observer, "measured", graph.key),
-            graph.explanation,
+            key=graph.key,
+            title=graph.title,
+            quantity=_BY_UNIT[graph.unit],
+            lines=partial(_by_observer, "measured", graph.key),
+            explanation=graph.explanation,
             threshold=graph.threshold,
             is_low_bad=graph.is_low_bad,
             is_estimate=graph.is_estimate,
         )
         for graph in GRAPHS.values()
-        if graph.key in known
+        if graph.key in measured_names
     ]
 
 
@@ -441,27 +464,28 @@ def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 
     `keys` are the keys of all known series. AppendEntries comes first. All returned graphs have the key `LATENCY`.
     """
-    return [
-        GraphDefinition(
-            key=LATENCY,
-            title=f"Latency of {rpc}",
-            quantity=LATENCIES,
-            lines=partial(_range_lines, rpc),
-            explanation=(
-                f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
-                "While they prove to be totals, the main line is the mean between two messages."
-            ),
-            caption=(
-                "between two messages, computed from the server's totals"
-                if _has_totals(rpc, keys)
-                else "as the gateway sends it"
-            ),
-            highest="average",
-            topic=Topic.LATENCY,
-            placeholder=_latency_placeholder,
-        )
-        for rpc in range_rpcs(keys)
-    ]
+    return [_range_graph(rpc, keys) for rpc in range_rpcs(keys)]
+
+
+def _range_graph(rpc: str, keys: Collection[SeriesKey]) -> GraphDefinition:
+    return GraphDefinition(
+        key=LATENCY,
+        title=f"Latency of {rpc}",
+        quantity=LATENCIES,
+        lines=partial(_range_lines, rpc),
+        explanation=(
+            f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
+            "While they prove to be totals, the main line is the mean between two messages."
+        ),
+        caption=(
+            "between two messages, computed from the server's totals"
+            if _has_totals(rpc, keys)
+            else "as the gateway sends it"
+        ),
+        highest="average",
+        topic=Topic.LATENCY,
+        placeholder=_latency_placeholder,
+    )
 
 
 def _range_lines(rpc: str, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
@@ -473,10 +497,8 @@ def _range_lines(rpc: str, keys: Collection[SeriesKey], _state: ClusterState) ->
             line._replace(name=f"{line.name} since start", is_faint=True, is_total=True, is_drawn=not line.key.is_bound)
             for line in lines
         )
-        lines = [
-            GraphLine("mean", SeriesKey("rpc_range", rpc, "interval mean"), is_member=False, has_sender=True),
-            *totals,
-        ]
+        mean = GraphLine("mean", SeriesKey("rpc_range", rpc, "interval mean"), is_member=False, has_sender=True)
+        lines = [mean, *totals]
     return [line for line in lines if line.key in keys]
 
 
@@ -491,53 +513,58 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
         keys: The keys of all known series. Keys that do not belong to custom metrics are ignored.
         state: Supplies the metrics without a history, and each `help` text, which becomes the graph's explanation.
     """
-    reports = (observer.report.metrics for observer in state.observers.values())
-    metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
-    found: set[tuple[str, SeriesKind]] = {(key.name, key.kind) for key in keys if key.kind in METRIC_KINDS}
+    reports = filter(None, (observer.report.metrics for observer in state.observers.values()))
+    metrics = {name: metric for report in reports for name, metric in report.value.metrics.items()}
+
+    names_and_kinds: set[tuple[str, SeriesKind]] = {(key.name, key.kind) for key in keys if key.kind in METRIC_KINDS}
     for observer in state.observers.values():
-        found.update((name, metric_kind(metric)) for name, metric in present_metrics(state, observer).items())
+        names_and_kinds.update((name, metric_kind(metric)) for name, metric in present_metrics(state, observer).items())
+
     graphs = []
-    for name, kind in sorted(found, key=lambda pair: (name_order(pair[0]), pair)):
-        if kind != "counter" or (name, "mean") not in found:
-            metric = metrics.get(name)
-            graphs.append(_metric(kind, name, metric.help if metric else "", bool(metric and metric.is_distribution)))
+    for name, kind in sorted(names_and_kinds, key=lambda pair: (name_order(pair[0]), pair)):
+        if kind == "counter" and (name, "mean") in names_and_kinds:
+            continue
+        if metric := metrics.get(name):
+            graphs.append(_metric_graph(kind, name, metric.help, is_distribution=metric.is_distribution))
+        else:
+            graphs.append(_metric_graph(kind, name, "", is_distribution=False))
     return graphs
 
 
 @lru_cache(MAX_METRICS)
-def _metric(kind: SeriesKind, name: str, sent_help: str, is_distribution: bool) -> GraphDefinition:
+def _metric_graph(kind: SeriesKind, name: str, sent_help: str, *, is_distribution: bool) -> GraphDefinition:
     help_text = one_line(sent_help)
-    series = SeriesKey(kind, name, "value")
-    # The kind is part of the key, so that it is the same in every cluster.
-    key = f"{METRIC}{kind}:{name}"
-    lines = partial(_by_observer, kind, name)
+    title = name
     quantity = GAUGES
     explanation = help_text
     caption = help_text
     valid_s = FRESH_S
+
     if kind == "mean":
-        quantity = _BY_SUFFIX.get(name.partition("{")[0].rpartition("_")[2], COUNTS)
+        name_without_labels = name.partition("{")[0]
+        suffix = name_without_labels.rpartition("_")[2]
+        quantity = _BY_SUFFIX.get(suffix, COUNTS)
         valid_s = MEAN_VALID_S
         caption = "Mean of the latest observations"
         explanation = f"{help_text}\n{caption}.".strip()
     elif is_distribution:
         # Under its own name, the rate of a histogram of durations would read like a duration.
-        name = f"Count of {name}"
+        title = f"Count of {name}"
         quantity = RATES
         caption = "Observations per second. Their values are unknown"
         explanation = f"{help_text}\n{caption}.".strip()
     elif kind == "counter":
-        how = "Shown as its increase per second."
         quantity = RATES
-        explanation = f"{help_text}\n{how}".strip()
+        explanation = f"{help_text}\nShown as its increase per second.".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
+
     return GraphDefinition(
-        key,
-        name,
-        quantity,
-        lines,
-        explanation,
-        caption,
+        key=f"{METRIC}{kind}:{name}",  # with the kind, so that the key is the same in every cluster
+        title=title,
+        quantity=quantity,
+        lines=partial(_by_observer, kind, name),
+        explanation=explanation,
+        caption=caption,
         topic=Topic.CUSTOM_METRICS,
         placeholder=lambda _state: (
             "No data yet: a counter is shown as its increase, which needs two values."
@@ -545,13 +572,13 @@ def _metric(kind: SeriesKind, name: str, sent_help: str, is_distribution: bool) 
             else "No data: no value was recorded in this period."
         ),
         valid_s=valid_s,
-        metric=series,
+        metric=SeriesKey(kind, name, "value"),
     )
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
-    named = (key for key in keys if key.name == name)
-    return [GraphLine(node_name_of(key.observer, state), key) for key in _keys(named, kind)]
+    matching_keys = (key for key in keys if key.name == name)
+    return [GraphLine(node_name_of(key.observer, state), key) for key in _keys(matching_keys, kind)]
 
 
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
@@ -568,4 +595,6 @@ def node_name_of(name: str, state: ClusterState) -> str:
     The result is `name` itself if the node is unknown, or if a load balancer switches between nodes.
     """
     observer = state.observers.get(name)
-    return name if observer is None or observer.node is None or observer.is_balanced else observer.node
+    if observer is None or observer.node is None or observer.is_balanced:
+        return name
+    return observer.node

@@ -112,7 +112,7 @@ class GraphReading(NamedTuple):
 
 
 class ShownLine(NamedTuple):
-    """A line of a graph with its data.
+    """A trace: a line of a graph with its data.
 
     Attributes:
         line: The name and the series.
@@ -148,6 +148,15 @@ class LegendRow(NamedTuple):
     is_leader: bool = False
 
 
+class _Extreme(NamedTuple):
+    """The worst sample of one line in the focused time, and the line's usual value."""
+
+    name: str
+    at_s: float
+    value: float
+    usual: float | None
+
+
 class GraphRow:
     """One graph. Call `update` when the data or the time range changed.
 
@@ -168,135 +177,50 @@ class GraphRow:
     def __init__(self, definition: GraphDefinition) -> None:
         self.definition = definition
         self.isolated: str | None = None
-        self.all_lines: list[ShownLine] = []
-        self.reading = GraphReading()
-        self.axis = AxisRange(0.0, 1.0)
-        self.placeholder = ""
+
+        # `update` computes these.
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
-        self.lines: list[ShownLine] = []
         self.off: list[Gap] = []
+        self.all_lines: list[ShownLine] = []
+        self.lines: list[ShownLine] = []
+        self.placeholder = ""
         self.senders = senders_of(())
+        self.axis = AxisRange(0.0, 1.0)
+        self._summaries: list[LegendRow] | None = None
+
+        # These also depend on the pointer, so `read` computes them.
+        self.reading = GraphReading()
         self.sender = ""
         self._points: dict[str, Point] = {}
-        self._summaries: list[LegendRow] | None = None
+
+    # --- Lines and axis -----------------------------------------------------------------------------------------------
 
     def update(self, data: VisibleData) -> None:
         """Compute the lines, the axis and the reading for the time range."""
-        self.data, topic = data, self.definition.topic
-        keys = series_keys(data.periods)
+        self.data = data
+        topic = self.definition.topic
         self.off = [] if topic is None else visible_off_spans(data.periods, topic, data.scale)
-        lines = self.definition.lines(keys, data.state)
-        wanted = (line for line in lines if data.node in (None, line.member) or not line.is_member)
-        self.all_lines = list(filter(None, map(self._shown, wanted)))
-        drawn = [shown for shown in self.all_lines if shown.line.is_drawn]
-        self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or drawn or self.all_lines
-        self.placeholder = "" if self.lines or self.off else self._placeholder()
+
+        lines = self.definition.lines(series_keys(data.periods), data.state)
         has_sender = any(line.has_sender for line in lines)
-        self.senders = senders_of(period.series for period in data.periods if has_sender)
+        self.senders = senders_of([period.series for period in data.periods] if has_sender else [])
+        if data.node is not None:
+            lines = [line for line in lines if line.member == data.node or not line.is_member]
+
+        self.all_lines = list(filter(None, map(self._visible_line, lines)))
+        isolated_lines = [trace for trace in self.all_lines if trace.line.name == self.isolated]
+        drawn_lines = [trace for trace in self.all_lines if trace.line.is_drawn]
+        self.lines = isolated_lines or drawn_lines or self.all_lines
+
+        self.placeholder = "" if self.lines or self.off else self._placeholder()
         self.axis = self._fit_axis()
         self._summaries = None
         self.read(data.pointed_ns)
 
     @property
-    def read_lines(self) -> list[ShownLine]:
-        """The lines that can supply `reading`: `lines` without the secondary ones, unless there are no others."""
-        return [shown for shown in self.lines if not (shown.line.key.is_bound or shown.line.is_total)] or self.lines
-
-    @property
     def is_off(self) -> bool:
         """Whether the subscription that the graph needs is turned off at the end of the time range."""
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
-
-    def read(self, pointed_ns: EpochNs | None) -> None:
-        """Compute the graph's summary value (`reading`) and each line's value (`current`) at the mouse pointer.
-
-        Args:
-            pointed_ns: The time under the pointer. None uses the latest values, except that `reading` is the result of
-                `extreme` if `data.focus_s` is set.
-        """
-        lines = self.lines if self.isolated else self.all_lines
-        self.sender = sender_at(self.senders, self.data.end_s if pointed_ns is None else pointed_ns / NS)
-        if pointed_ns is None:
-            self._points = {line.line.name: line.last for line in lines if not line.has_ended}
-            self.reading = self.extreme() or self._latest()
-            return
-        at_s = self._known_s(pointed_ns)
-        self._points = {line.line.name: point for line in lines if (point := value_at(line.samples, at_s))}
-        if any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
-            self._points, self.reading = {}, GraphReading("Off", is_old=True)
-        else:
-            self.reading = self._highest(at_s) or GraphReading(detail="no data" if self.lines else "")
-
-    @property
-    def current(self) -> dict[str, float]:
-        """The values at the pointer, or at the end of the range, by line name. Lines without a value are left out."""
-        return {name: value for name, (_at_s, value) in self._points.items()}
-
-    def sample_time(self, at_ns: EpochNs) -> EpochNs:
-        """Snap the pointer's time to the worst visible sample near the pointer.
-
-        The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
-        """
-        scale = self.data.scale
-        sign = -1 if self.definition.is_low_bad else 1
-        at_s = at_ns / NS
-        reach_s = _POINTER_PX * scale.span_ns / NS / scale.width_px
-        parts = (
-            part_of(line.visible, max(scale.since_ns / NS, at_s - reach_s), at_s + reach_s) for line in self.read_lines
-        )
-        near = (point for part in parts for point in zip(part.times_s.tolist(), part.values.tolist(), strict=True))
-        point = max(near, key=lambda point: (sign * point[1], -abs(point[0] - at_s)), default=None)
-        return at_ns if point is None else time_ns(point)
-
-    def _known_s(self, at_ns: int) -> float:
-        return min(at_ns, max((self.data.now_ns, *(period.until_ns for period in self.data.periods)))) / NS
-
-    def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
-        """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
-
-        Args:
-            line: The `line` attribute of an item of `all_lines`.
-            is_peak: True selects the highest visible sample. False selects the sample at the pointer, or at
-                the end of the range if there is no pointer.
-        """
-        if not is_peak:
-            return self._points.get(line.name)
-        times_s, values, *_gaps = next(shown.visible for shown in self.all_lines if shown.line == line)
-        return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
-
-    @property
-    def text(self) -> str:
-        """The graph's title, `reading` and any `placeholder` as one string, for screen readers."""
-        first = f"{self.definition.title} {self.reading.value} {self.reading.extreme}".strip()
-        return ", ".join(part for part in (first, self.reading.detail, self.placeholder) if part)
-
-    def legend_rows(self, leader: str | None) -> list[LegendRow]:
-        """Return the legend: one row per line, sorted by name if the lines belong to members.
-
-        Args:
-            leader: The leader's node name, or None. A graph about followers gets a row without a value for that node.
-        """
-        if self._summaries is None:
-            self._summaries = list(map(self._summary, self.all_lines))
-        rows = [row._replace(value=self.current.get(row.line.name)) for row in self._summaries]
-        if not any(row.line.is_member for row in rows):
-            return rows
-        if leader is not None and self.data.node is None and self.definition.is_of_followers:
-            if all(row.line.member != leader for row in rows):
-                rows.append(LegendRow(GraphLine(leader, SeriesKey("peer", leader, "value"))))
-            rows = [row._replace(is_leader=True, value=None) if row.line.member == leader else row for row in rows]
-        return sorted(rows, key=lambda row: name_order(row.line.name))
-
-    def _summary(self, line: ShownLine) -> LegendRow:
-        if line.line.is_total and line.line not in [shown.line for shown in self.read_lines]:
-            return LegendRow(line.line)
-        peak = float(line.visible.values.max()) if len(line.visible.values) else line.last[1]
-        return LegendRow(line.line, None, self._usual(line), peak)
-
-    def _usual(self, line: ShownLine) -> float | None:
-        """What the user has zoomed in on is probably not usual, so the time around it counts too."""
-        found = None if self.data.focus_s else usual_value(line.visible, self.data.unusual)
-        return usual_value(line.samples, self.data.unusual) if found is None else found
 
     def gaps(self, bands: Sequence[SpanS]) -> Iterator[SpanS]:
         """Yield (start, end) of each unexplained gap in the visible data, in seconds since the epoch.
@@ -311,21 +235,25 @@ class GraphRow:
         end_s = self.data.end_s
         if not self.lines or math.isinf(self.definition.valid_s):
             return
-        lines = [line.points for line in self.all_lines]  # an isolated line also pauses while its member leads
+
+        lines = [trace.points for trace in self.all_lines]  # an isolated line also pauses while its member leads
         gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, self.definition.valid_s)
-        explained = list(bands)
-        explained += [(gap.since_ns / NS, (gap.until_ns or math.inf) / NS) for gap in self.off]
+        explained_spans = list(bands)
+        explained_spans += [(gap.since_ns / NS, (gap.until_ns or math.inf) / NS) for gap in self.off]
         for first_s, last_s in gaps:
             if not any(
-                since - first_s < FRESH_S and last_s - until < FRESH_S and until > first_s for since, until in explained
+                since - first_s < FRESH_S and last_s - until < FRESH_S and until > first_s
+                for since, until in explained_spans
             ):
                 yield first_s, last_s
 
-    def _shown(self, line: GraphLine) -> ShownLine | None:
+    def _visible_line(self, line: GraphLine) -> ShownLine | None:
         """Return the line, or None if nothing of it is in the time range."""
         data = self.data
-        samples = samples_of(self.data.periods, line.key)
-        samples = growth(samples) if line.key.kind == "counter" else samples
+        samples = samples_of(data.periods, line.key)
+        if line.key.kind == "counter":
+            samples = growth(samples)
+
         start_s = data.scale.since_ns / NS
         end_s = data.scale.until_ns / NS
         if line.key.is_state:
@@ -334,11 +262,14 @@ class GraphRow:
         else:
             visible = part_of(samples, start_s, math.nextafter(end_s, math.inf))
             points = polyline(samples, start_s, end_s, data.scale.width_px)
+
         last = last_sample(samples, end_s)
-        current = value_at(samples, data.end_s)
         if last is None or not (len(visible.values) or points.joins.any() or value_at(samples, start_s)):
             return None
-        points = stepped(points) if self.definition.is_stepped else points
+
+        if self.definition.is_stepped:
+            points = stepped(points)
+        current = value_at(samples, data.end_s)
         has_ended = current is None or self.is_off or is_outdated(self.definition, line, data)
         return ShownLine(line, samples, visible, points, current or last, has_ended)
 
@@ -346,50 +277,116 @@ class GraphRow:
         data = self.data
         if data.node is not None:
             return f"No data about {data.node}"
-        return "No data in this period" if data.focus_s else data.placeholder(self.definition, data.state, data.now_ns)
+        if data.focus_s:
+            return "No data in this period"
+        return data.placeholder(self.definition, data.state, data.now_ns)
 
-    def _latest(self) -> GraphReading:
+    def _fit_axis(self) -> AxisRange:
+        """Make room for all that is drawn, which includes the way to the next sample outside of the time range."""
+        arrays = [evenly_spread(trace.visible.values) for trace in self.lines if len(trace.visible.values)]
+        usual = median(np.concatenate(arrays)) if arrays else 0.0
+        for trace in self.lines:
+            is_segment = trace.points.joins[:-1]
+            arrays += [trace.points.y[:-1][is_segment], trace.points.y[1:][is_segment]]
+        values = np.concatenate([np.empty(0), *arrays])
+        return self.definition.axis(values if len(values) else np.zeros(1), usual)
+
+    # --- The reading --------------------------------------------------------------------------------------------------
+
+    def read(self, pointed_ns: EpochNs | None) -> None:
+        """Compute the graph's summary value (`reading`) and each line's value (`current`) at the mouse pointer.
+
+        Args:
+            pointed_ns: The time under the pointer. None uses the latest values, except that `reading` is the result of
+                `extreme` if `data.focus_s` is set.
+        """
+        lines = self.lines if self.isolated else self.all_lines
+        self.sender = sender_at(self.senders, self.data.end_s if pointed_ns is None else pointed_ns / NS)
+
+        if pointed_ns is None:
+            self._points = {trace.line.name: trace.last for trace in lines if not trace.has_ended}
+            self.reading = self.extreme() or self._latest_reading()
+        elif any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
+            self._points = {}
+            self.reading = GraphReading("Off", is_old=True)
+        else:
+            data_end_ns = max([self.data.now_ns, *(period.until_ns for period in self.data.periods)])
+            at_s = min(pointed_ns, data_end_ns) / NS
+            self._points = {trace.line.name: point for trace in lines if (point := value_at(trace.samples, at_s))}
+            self.reading = self._highest_reading(at_s) or GraphReading(detail="no data" if self.lines else "")
+
+    @property
+    def read_lines(self) -> list[ShownLine]:
+        """The lines that can supply `reading`: `lines` without the secondary ones, unless there are no others."""
+        main_lines = [trace for trace in self.lines if not (trace.line.key.is_bound or trace.line.is_total)]
+        return main_lines or self.lines
+
+    @property
+    def current(self) -> dict[str, float]:
+        """The values at the pointer, or at the end of the range, by line name. Lines without a value are left out."""
+        return {name: value for name, (_at_s, value) in self._points.items()}
+
+    @property
+    def text(self) -> str:
+        """The graph's title, `reading` and any `placeholder` as one string, for screen readers."""
+        first = f"{self.definition.title} {self.reading.value} {self.reading.extreme}".strip()
+        return ", ".join(part for part in (first, self.reading.detail, self.placeholder) if part)
+
+    def _latest_reading(self) -> GraphReading:
         data = self.data
-        text = self.definition.value_text
         if self.is_off:
             return GraphReading("Off", is_old=True)
         if self.definition.key == COMMIT_RATE and data.stopped and not data.focus_s:
-            return GraphReading(text(0.0), data.stopped, is_critical=True)
-        if reading := self._highest(data.end_s):
-            indices = [
-                node.commit_index for node in data.state.nodes.values() if node.commit_index and not node.is_stale
-            ]
-            if self.definition.key == COMMIT_RATE and indices:
-                return reading._replace(detail=f"index {count_text(max(indices))}")
-            return reading
-        counters = (samples_of(data.periods, line.line.key) for line in self.lines if line.line.key.kind == "counter")
-        if total := max(filter(None, (value_at(counter, data.end_s) for counter in counters)), default=None):
-            return GraphReading(detail=f"unchanged for {age_text(round((data.end_s - total[0]) * NS))}", is_old=True)
-        old = max(
-            (line for line in self.read_lines if line.last[0] <= data.end_s), key=lambda line: line.last, default=None
-        )
-        if old is None:
-            return GraphReading(detail="no data" if self.lines else "")
-        age = age_text(data.now_ns - round(old.last[0] * NS))
-        return GraphReading(text(old.last[1]), f"{age} ago", old.line.name, is_old=True)
+            return GraphReading(self.definition.value_text(0.0), data.stopped, is_critical=True)
 
-    def _highest(self, at_s: float) -> GraphReading | None:
+        reading = self._highest_reading(data.end_s)
+        if reading is None:
+            return self._old_reading()
+        if self.definition.key == COMMIT_RATE:
+            indices = (node.commit_index for node in data.state.nodes.values() if not node.is_stale)
+            if commit_index := max(filter(None, indices), default=None):
+                return reading._replace(detail=f"index {count_text(commit_index)}")
+        return reading
+
+    def _old_reading(self) -> GraphReading:
+        """Return the reading if no line has a current value."""
+        data = self.data
+        counters = (
+            samples_of(data.periods, trace.line.key) for trace in self.lines if trace.line.key.kind == "counter"
+        )
+        totals = (value_at(counter, data.end_s) for counter in counters)
+        if latest_total := max(filter(None, totals), default=None):
+            age = age_text(round((data.end_s - latest_total[0]) * NS))
+            return GraphReading(detail=f"unchanged for {age}", is_old=True)
+
+        ended_lines = [trace for trace in self.read_lines if trace.last[0] <= data.end_s]
+        if not ended_lines:
+            return GraphReading(detail="no data" if self.lines else "")
+        latest = max(ended_lines, key=lambda trace: trace.last)
+        at_s, value = latest.last
+        age = age_text(data.now_ns - round(at_s * NS))
+        return GraphReading(self.definition.value_text(value), f"{age} ago", latest.line.name, is_old=True)
+
+    def _highest_reading(self, at_s: float) -> GraphReading | None:
         """Return the reading of the highest of the `current` values."""
-        names = [shown.line.name for shown in self.read_lines if shown.line.name in self.current]
+        names = [trace.line.name for trace in self.read_lines if trace.line.name in self.current]
         if not names:
             return None
+
         name = max(names, key=self.current.__getitem__)
         value = self.current[name]
         detail = name if len(self.all_lines) > 1 else ""
         if len(self.lines) > 1:
-            shown = next(line for line in self.lines if line.line.name == name)
-            samples = shown.samples
-            note = self.definition.note(samples, _time_before(samples, at_s))
-            whose = whose_text(name, list(self.current.values()), self.definition, self.data.state)
-            if not shown.line.is_member:
-                whose = name
-            detail = f"{name} {note}" if note else self.definition.highest or whose
+            top_trace = next(trace for trace in self.lines if trace.line.name == name)
+            if note := self.definition.note(top_trace.samples, _time_before(top_trace.samples, at_s)):
+                detail = f"{name} {note}"
+            elif self.definition.highest:
+                detail = self.definition.highest
+            elif top_trace.line.is_member:
+                detail = whose_text(name, list(self.current.values()), self.definition, self.data.state)
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.threshold)
+
+    # --- Extremes -----------------------------------------------------------------------------------------------------
 
     def extreme(self) -> GraphReading | None:
         """Return the peak within `data.focus_s`, the range of an incident or of the user's selection.
@@ -403,59 +400,124 @@ class GraphRow:
         if self.data.focus_s is None:
             return None
         since_s, until_s = self.data.focus_s
-        sign = -1 if self.definition.is_low_bad else 1
-        text = self.definition.value_text
-        found: list[tuple[float, float, str, float | None]] = []
+        end_s = min(until_s, self.data.scale.until_ns / NS)
+        definition = self.definition
+
+        extremes = []
         unseen_s = 0.0
-        for line in self.read_lines:
-            times_s, values, *_gaps = line.visible
-            is_within = ((times_s >= since_s) | _holds_at(line, since_s)) & (times_s <= until_s + SUMMED_UP_S)
-            if is_within.any():
-                at = int(np.where(is_within, sign * values, -np.inf).argmax())
-                usual = float(values[0]) if self.definition.is_stepped else self._usual(line)
-                found.append((sign * float(values[at]), float(times_s[at]), line.line.name, usual))
-                if sign < 0:
-                    end_s = min(until_s, self.data.scale.until_ns / NS)
-                    unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, end_s))
-        if not found:
+        for trace in self.read_lines:
+            if extreme := self._extreme_of(trace, since_s, until_s):
+                extremes.append(extreme)
+                if definition.is_low_bad:
+                    unseen_s = max(unseen_s, longest_gap_s(trace.visible.times_s, since_s, end_s))
+        if not extremes:
             return None
+
         affected = self.data.affected
-        value, at_s, name, usual = max(found, key=lambda item: (item[2] in affected, item[:3]))
+        candidates = [extreme for extreme in extremes if extreme.name in affected] or extremes
+        name, at_s, value, usual = max(candidates, key=lambda item: (self._badness(item.value), item.at_s, item.name))
         if affected and name not in affected and name in self.data.state.members:
             name = ""
-        value *= sign
-        if sign < 0 < value and unseen_s:
+
+        if unseen_s and value > 0:
             return GraphReading(detail=f"{age_text(round(unseen_s * NS))} without data")  # it may have been lower then
-        if self.definition.is_stepped:
-            return GraphReading(
-                text(value), f"from {text(usual)}" if usual is not None and value != usual else "", name
-            )
-        detail = "" if usual is None else f"usually {self.definition.usual_text(usual)}"
-        if usual is not None and sign * value < sign * usual:
-            # A peak beside a higher usual value reads like a mistake. A rate can hide a short stop.
-            if sign > 0:
-                detail = "no rise"
-            elif self.definition.quantity is RATES:
-                detail = "average rate"
-            else:
-                detail = "no drop"
+        if definition.is_stepped:
+            detail = "" if usual is None or value == usual else f"from {definition.value_text(usual)}"
+            return GraphReading(definition.value_text(value), detail, name)
         return GraphReading(
-            text(value),
-            detail,
-            name,
-            is_high=value > self.definition.threshold,
-            extreme="lowest" if sign < 0 else "peak",
+            value=definition.value_text(value),
+            detail="" if usual is None else self._comparison_text(value, usual),
+            line=name,
+            is_high=value > definition.threshold,
+            extreme="lowest" if definition.is_low_bad else "peak",
             point=(at_s, value),
         )
 
-    def _fit_axis(self) -> AxisRange:
-        """Make room for all that is drawn, which includes the way to the next sample outside of the time range."""
-        drawn = [evenly_spread(line.visible.values) for line in self.lines if len(line.visible.values)]
-        usual = median(np.concatenate(drawn)) if drawn else 0.0
-        for line in self.lines:
-            drawn += [line.points.y[:-1][line.points.joins[:-1]], line.points.y[1:][line.points.joins[:-1]]]
-        values = np.concatenate([np.empty(0), *drawn])
-        return self.definition.axis(values if len(values) else np.zeros(1), usual)
+    def _extreme_of(self, trace: ShownLine, since_s: float, until_s: float) -> _Extreme | None:
+        times_s, values, *_gaps = trace.visible
+        is_within = ((times_s >= since_s) | _holds_at(trace, since_s)) & (times_s <= until_s + SUMMED_UP_S)
+        if not is_within.any():
+            return None
+
+        if self.definition.is_low_bad:
+            index = np.where(is_within, values, np.inf).argmin()
+        else:
+            index = np.where(is_within, values, -np.inf).argmax()
+        usual = float(values[0]) if self.definition.is_stepped else self._usual(trace)
+        return _Extreme(trace.line.name, float(times_s[index]), float(values[index]), usual)
+
+    def _comparison_text(self, extreme: float, usual: float) -> str:
+        if self.definition.is_low_bad and extreme > usual:
+            return "average rate" if self.definition.quantity is RATES else "no drop"  # a rate can hide a short stop
+        if not self.definition.is_low_bad and extreme < usual:
+            return "no rise"  # a peak beside a higher usual value would read like a mistake
+        return f"usually {self.definition.usual_text(usual)}"
+
+    def sample_time(self, at_ns: EpochNs) -> EpochNs:
+        """Snap the pointer's time to the worst visible sample near the pointer.
+
+        The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
+        """
+        scale = self.data.scale
+        at_s = at_ns / NS
+        reach_s = _POINTER_PX * scale.span_ns / NS / scale.width_px
+        since_s = max(scale.since_ns / NS, at_s - reach_s)
+
+        points: list[Point] = []
+        for trace in self.read_lines:
+            part = part_of(trace.visible, since_s, at_s + reach_s)
+            points += zip(part.times_s.tolist(), part.values.tolist(), strict=True)
+
+        # Of equally bad samples, the nearest wins.
+        worst = max(points, key=lambda point: (self._badness(point[1]), -abs(point[0] - at_s)), default=None)
+        return at_ns if worst is None else time_ns(worst)
+
+    def _badness(self, value: float) -> float:
+        return -value if self.definition.is_low_bad else value
+
+    # --- The legend ---------------------------------------------------------------------------------------------------
+
+    def legend_rows(self, leader: str | None) -> list[LegendRow]:
+        """Return the legend: one row per line, sorted by name if the lines belong to members.
+
+        Args:
+            leader: The leader's node name, or None. A graph about followers gets a row without a value for that node.
+        """
+        if self._summaries is None:
+            self._summaries = list(map(self._summary, self.all_lines))
+        rows = [row._replace(value=self.current.get(row.line.name)) for row in self._summaries]
+        if not any(row.line.is_member for row in rows):
+            return rows
+
+        if leader is not None and self.data.node is None and self.definition.is_of_followers:
+            if all(row.line.member != leader for row in rows):
+                rows.append(LegendRow(GraphLine(leader, SeriesKey("peer", leader, "value"))))
+            rows = [row._replace(is_leader=True, value=None) if row.line.member == leader else row for row in rows]
+        return sorted(rows, key=lambda row: name_order(row.line.name))
+
+    def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
+        """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
+
+        Args:
+            line: The `line` attribute of an item of `all_lines`.
+            is_peak: True selects the highest visible sample. False selects the sample at the pointer, or at
+                the end of the range if there is no pointer.
+        """
+        if not is_peak:
+            return self._points.get(line.name)
+        times_s, values, *_gaps = next(trace.visible for trace in self.all_lines if trace.line == line)
+        return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
+
+    def _summary(self, trace: ShownLine) -> LegendRow:
+        if trace.line.is_total and trace.line not in [other.line for other in self.read_lines]:
+            return LegendRow(trace.line)
+        peak = float(trace.visible.values.max()) if len(trace.visible.values) else trace.last[1]
+        return LegendRow(trace.line, usual=self._usual(trace), peak=peak)
+
+    def _usual(self, trace: ShownLine) -> float | None:
+        """What the user has zoomed in on is probably not usual, so the time around it counts too."""
+        usual = None if self.data.focus_s else usual_value(trace.visible, self.data.unusual)
+        return usual_value(trace.samples, self.data.unusual) if usual is None else usual
 
 
 def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:
@@ -469,8 +531,10 @@ def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state
     """
     if len(values) == 1 or min(values) != max(values):
         return f"on {name}"
-    noun, expected = ("followers", len(state.members) - 1) if graph.is_of_followers else ("nodes", len(state.members))
-    return f"on {'all' if len(values) >= expected else len(values)} {noun}"
+
+    noun = "followers" if graph.is_of_followers else "nodes"
+    total = len(state.members) - 1 if graph.is_of_followers else len(state.members)
+    return f"on all {noun}" if len(values) >= total else f"on {len(values)} {noun}"
 
 
 def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:
@@ -484,23 +548,23 @@ def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale)
         topic: The topic to check.
         scale: The visible range. The intervals overlap it, but are not clipped to it.
     """
-    found: dict[int, Gap] = {}
+    spans_by_start: dict[int, Gap] = {}
     for period in periods:
         for span in off_spans(period.state, topic):
             is_open = span.until_ns is None and period is periods[-1]
             until_ns = span.until_ns or period.until_ns
             if span.since_ns < scale.until_ns and (is_open or until_ns > scale.since_ns):
-                found[span.since_ns] = span if is_open else replace(span, until_ns=until_ns)
-    return list(found.values())
+                spans_by_start[span.since_ns] = span if is_open else replace(span, until_ns=until_ns)
+    return list(spans_by_start.values())
 
 
 def samples_of(periods: Sequence[Period], key: SeriesKey) -> Sampled:
     """Return the samples of a series in all periods, which are oldest first. No value outlasts its period."""
-    parts = [
-        valid_part(series, period.since_ns / NS if number else -math.inf, period.until_ns / NS + 4 * SAME_TIME_S)
-        for number, period in enumerate(periods)
-        if (series := period.series.get(key)) is not None
-    ]
+    parts = []
+    for number, period in enumerate(periods):
+        if (series := period.series.get(key)) is not None:
+            since_s = -math.inf if number == 0 else period.since_ns / NS
+            parts.append(valid_part(series, since_s, period.until_ns / NS + 4 * SAME_TIME_S))
     return joined(parts, [band.since_ns / NS for band in bands_between(periods)])
 
 
@@ -514,11 +578,13 @@ def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> b
     return is_present and graph.is_of_followers and line.member == data.state.health.leader
 
 
-def _holds_at(line: ShownLine, at_s: float) -> npt.NDArray[np.bool_]:
-    held = value_at(line.visible, at_s) if line.line.key.is_state else None
-    return np.equal(line.visible.times_s, math.nan if held is None else held[0])
+def _holds_at(trace: ShownLine, at_s: float) -> npt.NDArray[np.bool_]:
+    """Return the mask of the visible sample of a state that still holds at `at_s`. Other series have none."""
+    sample = value_at(trace.visible, at_s) if trace.line.key.is_state else None
+    return np.equal(trace.visible.times_s, math.nan if sample is None else sample[0])
 
 
 def _time_before(samples: Sampled, at_s: float) -> float:
     """Return the time of the last sample until `at_s`, or of the first one."""
-    return float(samples.times_s[max(0, int(np.searchsorted(samples.times_s, at_s, side="right")) - 1)])
+    count = int(np.searchsorted(samples.times_s, at_s, side="right"))
+    return float(samples.times_s[max(0, count - 1)])

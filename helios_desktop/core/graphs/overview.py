@@ -68,47 +68,55 @@ def graph_overview(
     """
     at_s = data.end_s if at_ns is None else at_ns / NS
     edges_s = np.linspace(data.scale.since_ns / NS, data.scale.until_ns / NS, COLUMNS + 1)
+
     sparkline = np.full(COLUMNS, np.nan)
-    current = list[_LineValue]()
-    old = list[Point]()
+    current_values = list[_LineValue]()
+    old_points = list[Point]()
     for line in definition.lines(keys, data.state):
         if line.key.is_bound or line.is_total:
             continue
         samples = samples_of(data.periods, line.key)
-        drawn = growth(samples) if line.key.kind == "counter" else samples
-        sparkline = np.fmax(sparkline, _highest(drawn, edges_s))
-        if (point := value_at(samples, at_s)) and (at_ns is not None or not _is_unknown_now(definition, line, data)):
-            rate = value_at(drawn, at_s) if line.key.kind == "counter" else None
-            current.append(
-                _LineValue(
-                    has_rate=rate is not None,
-                    rate=rate[1] if rate else 0,
-                    value=point[1],
-                    name=line.name,
-                    sent_s=point[0],
-                )
+        drawn_samples = growth(samples) if line.key.kind == "counter" else samples
+        sparkline = np.fmax(sparkline, _highest(drawn_samples, edges_s))
+
+        point = value_at(samples, at_s)
+        if point and (at_ns is not None or not _is_unknown_now(definition, line, data)):
+            sent_s, value = point
+            rate_point = value_at(drawn_samples, at_s) if line.key.kind == "counter" else None
+            rate = rate_point[1] if rate_point else 0
+            current_values.append(
+                _LineValue(has_rate=rate_point is not None, rate=rate, value=value, name=line.name, sent_s=sent_s)
             )
         elif last := last_sample(samples, at_s):
-            old.append(last)
+            old_points.append(last)
+
     if at_ns is None and definition.topic is not None and off_since_ns(data.state, definition.topic) is not None:
         return GraphOverview("", "", sparkline, is_off=True)
-    # Without a history, it is unknown how often a counter is sent.
-    overdue_s = MIN_VALID_S if current else MAX_VALID_S
-    if current := current or _without_history(definition, data, at_ns):
-        unsent_s = at_s - max(line.sent_s for line in current)
-        text = _text(definition, max(current).value)
-        note = _note(definition, current, data.state, unsent_s if unsent_s >= overdue_s else 0)
+
+    overdue_s = MIN_VALID_S
+    if not current_values:
+        current_values = _without_history(definition, data, at_ns)
+        overdue_s = MAX_VALID_S  # without a history, it is unknown how often a counter is sent
+    if current_values:
+        unsent_s = at_s - max(line.sent_s for line in current_values)
+        text = _text(definition, max(current_values).value)
+        note = _note(definition, current_values, data.state, unsent_s if unsent_s >= overdue_s else 0)
         return GraphOverview(text, note, sparkline, is_off=False)
-    if not old:
+
+    if not old_points:
         return GraphOverview("", "", sparkline, is_off=False)
-    sent_s, value = max(old)
+    sent_s, value = max(old_points)
     age = rough_age_text(round((at_s - sent_s) * NS))
     return GraphOverview(_text(definition, value), f"{age} old", sparkline, is_off=False, is_old=True)
 
 
 def _is_unknown_now(definition: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
-    node = data.state.nodes.get(line.key.name) if line.key.kind == "lag" and data.end_s == data.now_ns / NS else None
-    return is_outdated(definition, line, data) or (node is not None and node.lag is None)
+    if is_outdated(definition, line, data):
+        return True
+    if line.key.kind != "lag" or data.end_s != data.now_ns / NS:
+        return False
+    node = data.state.nodes.get(line.key.name)
+    return node is not None and node.lag is None
 
 
 def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int | None) -> list[_LineValue]:
@@ -116,19 +124,16 @@ def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int 
     state = data.state if at_ns is None else data.selected_state
     if state is None or definition.metric is None:
         return []
-    return [
-        _LineValue(
-            has_rate=False,
-            rate=0,
-            value=sent.metric.value,
-            name=node_name_of(observer.name, state),
-            sent_s=sent.at_ns / NS,
-        )
-        for observer in state.observers.values()
-        if (sent := present_metric(state, observer, definition.metric.name))
-        and metric_kind(sent.metric) == definition.metric.kind
-        and sent.at_ns <= data.scale.until_ns
-    ]
+
+    values = []
+    for observer in state.observers.values():
+        report = present_metric(state, observer, definition.metric.name)
+        if report and metric_kind(report.metric) == definition.metric.kind and report.at_ns <= data.scale.until_ns:
+            name = node_name_of(observer.name, state)
+            values.append(
+                _LineValue(has_rate=False, rate=0, value=report.metric.value, name=name, sent_s=report.at_ns / NS)
+            )
+    return values
 
 
 def _text(definition: GraphDefinition, value: float) -> str:
@@ -139,27 +144,27 @@ def _text(definition: GraphDefinition, value: float) -> str:
 
 
 def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, unsent_s: float) -> str:
-    shown = max(lines)
-    kind = definition.metric and definition.metric.kind
-    name = short_names(state.members).of(shown.name)
+    top_line = max(lines)
+    name = short_names(state.members).of(top_line.name)
     values = [line.value for line in lines]
-    whose = f"on {name}" if min(values) != max(values) else ""
-    if kind is None:
+    if definition.metric is None:
         return whose_text(name, values, definition, state) if len(lines) > 1 else ""
-    if kind == "mean":
+    if definition.metric.kind == "mean":
         return "mean"
-    if shown.has_rate:
-        return f"+{rate_text(shown.rate)} {whose}".rstrip()
-    if kind == "counter" and unsent_s:
+
+    whose = f"on {name}" if min(values) != max(values) else ""
+    if top_line.has_rate:
+        return f"+{rate_text(top_line.rate)} {whose}".rstrip()
+    if definition.metric.kind == "counter" and unsent_s:
         return f"unchanged {rough_age_text(round(unsent_s * NS))}"
     return whose
 
 
 def _highest(samples: Sampled, edges_s: Array) -> Array:
     """Return the highest value between each two edges. Without a sample there, the one that holds counts."""
-    found = values_at(samples, edges_s[:-1])
+    peaks = values_at(samples, edges_s[:-1])
     begins = np.searchsorted(samples.times_s, edges_s)
     has_samples = np.diff(begins) > 0
     if has_samples.any():
-        found[has_samples] = np.maximum.reduceat(samples.values[: begins[-1]], begins[:-1][has_samples])
-    return found
+        peaks[has_samples] = np.maximum.reduceat(samples.values[: begins[-1]], begins[:-1][has_samples])
+    return peaks

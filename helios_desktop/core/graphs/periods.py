@@ -50,14 +50,13 @@ def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
 
     The list is sorted, and begins at 0. The node is "" if it is unknown, as in the recordings of earlier versions.
     """
-    found = {
-        (at_s, key.name)
-        for source in sources
-        for key in source.keys()  # noqa: SIM118 - not always a mapping
-        if key.kind == "sender" and (marks := source.get(key)) is not None
-        for at_s in marks.times_s.tolist()
-    }
-    return [(0, ""), *sorted(found)]
+    changes: set[tuple[float, str]] = set()
+    for source in sources:
+        for key in source.keys():  # noqa: SIM118 - not always a mapping
+            marks = source.get(key) if key.kind == "sender" else None
+            if marks is not None:
+                changes.update((at_s, key.name) for at_s in marks.times_s.tolist())
+    return [(0, ""), *sorted(changes)]
 
 
 def sender_at(senders: Sequence[tuple[float, str]], at_s: float) -> str:

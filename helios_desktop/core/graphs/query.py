@@ -18,7 +18,7 @@ from helios_desktop.core.cluster.history.series_store import (
     new_samples,
 )
 from helios_desktop.core.cluster.ingest.interval_means import mean_text
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
@@ -35,7 +35,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 MAX_BYTES: Final = 256 * 1024 * 1024
-"""For one query: about two weeks of three etcd members. Of older checkpoints, only the extremes are kept."""
+"""One query reads this much in full: about two weeks of three etcd members. Older samples are reduced to extremes."""
 SAME_TIME_NS: Final = 1_000
 """The time of a sample is a float, and up to this far from that of its message."""
 _CHECKPOINTS_AT_ONCE: Final = 20
@@ -51,11 +51,17 @@ def start_of(series: SeriesStore, default_ns: EpochNs) -> EpochNs:
         series: The series in memory, which keep only their latest samples.
         default_ns: The result if there are no samples.
     """
-    found = [line for _key, line in series.items() if len(line)]
-    full = [float(line.times_s[0]) for line in found if line.is_full]
-    first_s = max(full) if full else min((float(line.times_s[0]) for line in found), default=math.inf)
+    lines = [line for _key, line in series.items() if len(line)]
+    if not lines:
+        return default_ns
+
+    # A full series may have dropped its oldest samples.
+    if full_lines := [line for line in lines if line.is_full]:
+        first_s = max(float(line.times_s[0]) for line in full_lines)
+    else:
+        first_s = min(float(line.times_s[0]) for line in lines)
     # A float of this size is up to 0.1 µs off. The observation of the first sample must not count as an earlier one.
-    return default_ns if math.isinf(first_s) else int(math.nextafter(first_s, 0) * NS)
+    return int(math.nextafter(first_s, 0) * NS)
 
 
 def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) -> Period:
@@ -68,18 +74,19 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
     """
     state = source.state
     log = source.log
-    logged = (log[number].body for number in log.select(_INCIDENTS, log.first))
-    incidents = _latest_versions((*logged, *state.open_incidents))
+    logged_incidents = (log[number].body for number in log.select(_INCIDENTS, log.first))
+    incidents = _latest_versions((*logged_incidents, *state.open_incidents))
     return Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
 
 
 def combined(recorded: Sequence[Period], memory: Period) -> list[Period]:
     """Return the periods from a file, oldest first, up to the period in memory, and then that period."""
-    found = [memory]
+    periods = [memory]
     for period in reversed(recorded):
-        if period.since_ns < (until_ns := min(period.until_ns, found[0].since_ns)):
-            found.insert(0, period._replace(until_ns=until_ns))
-    return found
+        until_ns = min(period.until_ns, periods[0].since_ns)
+        if period.since_ns < until_ns:
+            periods.insert(0, period._replace(until_ns=until_ns))
+    return periods
 
 
 class RecordedRun(NamedTuple):
@@ -117,24 +124,30 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
                 continue
             span_ns = max(since_ns, oldest.first_ns), min(until_ns, newest.last_ns + 1)
             seqs, has_end = reader.checkpoints_around(run.id, *span_ns)
+
         groups = (seqs[at : at + _CHECKPOINTS_AT_ONCE] for at in range(0, len(seqs), _CHECKPOINTS_AT_ONCE))
         blocks: list[_Block] = [partial(reader.samples, run.id, group[-1], len(group)) for group in groups]
         if has_end:
-            yield RecordedRun(run, *span_ns, state_at(reader, run, seqs[-1]), blocks)
+            state = state_at(reader, run, seqs[-1])
         else:
-            last = position_at(reader, newest.last_seq, _CHECKPOINTS_AT_ONCE)
-            yield RecordedRun(run, *span_ns, last.projection.state, [*blocks, partial(_unstored, last)])
+            position = position_at(reader, newest.last_seq, _CHECKPOINTS_AT_ONCE)
+            state = position.projection.state
+            blocks.append(partial(_unstored, position))
+        yield RecordedRun(run, *span_ns, state, blocks)
 
 
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
-    """Return the samples after the last checkpoint. A series that the last ones lack begins after a gap."""
-    continued = SeriesStore()
-    begun = SeriesStore()
+    """Return the samples after the last checkpoint. A series that the last checkpoints lack begins after a gap."""
+    continued_series = SeriesStore()
+    new_series = SeriesStore()
     for key, series in position.projection.series.items():
-        (continued if key in position.stored else begun).put(key, series)
+        if key in position.stored:
+            continued_series.put(key, series)
+        else:
+            new_series.put(key, series)
     return (
-        SampleRow(new_samples(continued, position.stored), is_after_hole=False),
-        SampleRow(new_samples(begun, {}), is_after_hole=True),
+        SampleRow(new_samples(continued_series, position.stored), is_after_hole=False),
+        SampleRow(new_samples(new_series, {}), is_after_hole=True),
     )
 
 
@@ -150,24 +163,26 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
     """
     periods: list[Period] = []
     room = MAX_BYTES
-    for run, first_ns, end_ns, state, blocks in reversed(list(recorded_runs(reader, since_ns, until_ns))):
-        series, is_reduced = series_of((row for block in reversed(blocks) for row in reversed(block())), room)
+    # The newest samples are read first, so that the older ones are reduced if there is no room for all.
+    for part in reversed(list(recorded_runs(reader, since_ns, until_ns))):
+        rows = (row for block in reversed(part.blocks) for row in reversed(block()))
+        series, is_reduced = series_of(rows, room)
         room -= series.size_bytes
-        found = latest_incidents(reader, span_ns=(first_ns, end_ns))
-        events = deque((event.body for _number, event in found), _MAX_INCIDENTS)
-        with_roles = replace(state, role_spans=all_roles(reader, run, first_ns, state))
-        periods.insert(
-            0,
+
+        events = latest_incidents(reader, span_ns=(part.since_ns, part.until_ns))
+        incidents = deque((event.body for _number, event in events), maxlen=_MAX_INCIDENTS)
+        roles = all_roles(reader, part.run, part.since_ns, part.state)
+        periods.append(
             Period(
-                since_ns=first_ns,
-                until_ns=end_ns,
-                state=with_roles,
+                since_ns=part.since_ns,
+                until_ns=part.until_ns,
+                state=replace(part.state, role_spans=roles),
                 series=series,
-                incidents=_latest_versions(events),
+                incidents=_latest_versions(incidents),
                 is_reduced=is_reduced,
-            ),
+            )
         )
-    return periods
+    return periods[::-1]
 
 
 def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple["RecordedSeries", bool]:
@@ -196,7 +211,7 @@ class RecordedSeries:
     def __init__(self, tails: dict[SeriesKey, list[SeriesTail]]) -> None:
         self._tails = tails
         self._joined: dict[SeriesKey, Samples | None] = dict.fromkeys(sorted(tails))
-        self.size_bytes = sum(len(tail.times) + len(tail.values) for own in tails.values() for tail in own)
+        self.size_bytes = sum(len(tail.times) + len(tail.values) for group in tails.values() for tail in group)
 
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""
@@ -226,10 +241,13 @@ def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple
     last = reader.observation(seq)
     if last is None or last.received_ns < at_ns - SAME_TIME_NS:
         return None
+
     state = position_at(reader, seq, 1).projection.state
     if (message := message_of(state, key, at_ns)) is None:
         return None
-    return message, mean_text(state.observers[message.observer], key.name) if key.stat == "interval mean" else ""
+    if key.stat == "interval mean":
+        return message, mean_text(state.observers[message.observer], key.name)
+    return message, ""
 
 
 def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observation | None:
@@ -240,15 +258,24 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observati
         key: The series of the sample.
         at_ns: The time of the sample. The message can be older, because a value is valid until the next message.
     """
-    found: list[tuple[bool, bool, Observation]] = []
+    # A message from the very time of the sample is preferred, and then the leader's.
+    by_rank: dict[tuple[bool, bool], Observation] = {}
     for observer in state.observers.values():
-        report = observer.report
-        topic = TOPICS.get(key.kind)
-        part = {Topic.LATENCY: report.latency, Topic.STATUS: report.status, Topic.CUSTOM_METRICS: report.metrics}
-        message = report.measured if topic is None else (known := part[topic]) and known.observation
+        message = _last_message(observer, TOPICS.get(key.kind))
         if message and key.observer in ("", observer.name) and message.received_ns <= at_ns + SAME_TIME_NS:
-            found.append((message.received_ns >= at_ns - SAME_TIME_NS, report.has_role(Role.LEADER), message))
-    return max(found, key=lambda candidate: candidate[:2])[2] if found else None
+            is_same_time = message.received_ns >= at_ns - SAME_TIME_NS
+            by_rank.setdefault((is_same_time, observer.report.has_role(Role.LEADER)), message)
+    return by_rank[max(by_rank)] if by_rank else None
+
+
+def _last_message(observer: ObserverState, topic: Topic | None) -> Observation | None:
+    """Return the observer's last message of a topic; for None, the message with its measurements."""
+    report = observer.report
+    if topic is None:
+        return report.measured
+    parts = {Topic.LATENCY: report.latency, Topic.STATUS: report.status, Topic.CUSTOM_METRICS: report.metrics}
+    part = parts[topic]
+    return None if part is None else part.observation
 
 
 def _latest_versions(bodies: Iterable[object]) -> tuple[Incident, ...]:

@@ -180,12 +180,16 @@ class AxisRange(NamedTuple):
         """
         if self.is_log:
             decades = round(math.log10(self.top / self.low))
-            factor, unit = _unit_of(text, self.low * 10 ** math.ceil(decades / 2) if split_unit(text(1))[1] else 1)
-            powers = range(decades, -1, -math.ceil(decades / max(1, most - 1)))
-            return [
-                (at / decades, "0" if self.has_zero and not at else amount_text(self.low * 10**at * factor, unit))
-                for at in powers
-            ]
+            middle = self.low * 10 ** math.ceil(decades / 2)
+            _number, base_unit = split_unit(text(1))
+            factor, unit = _unit_of(text, middle if base_unit else 1)
+
+            ticks = []
+            for power in range(decades, -1, -math.ceil(decades / max(1, most - 1))):
+                label = "0" if self.has_zero and power == 0 else amount_text(self.low * 10**power * factor, unit)
+                ticks.append((power / decades, label))
+            return ticks
+
         # Above a floor, three digits in a larger unit would make all labels the same.
         factor, unit = _unit_of(text, 1 if self.low > 0 else self.top)
         return [(at, amount_text(self.value(at) * factor, unit if at == 1 else "")) for at in (1.0, 0.5, 0.0)]
@@ -219,17 +223,23 @@ def axis_range(
         return AxisRange(-size, size)
     if highest < _MIN_VALUE:
         return AxisRange(0.0, 2.0 if is_whole else 1.0)
-    has_spike = 0 < usual * _LOG_FACTOR < highest and not is_level
-    if has_spike if is_log is None else is_log:
+
+    if is_log is None:
+        is_log = 0 < usual * _LOG_FACTOR < highest and not is_level
+    if is_log:
         top = math.ceil(math.log10(highest))
         # The lowest bucket of a histogram gives values just below a power of ten. They get no decade of their own.
-        low = min(top - 1, math.floor(math.log10(1.02 * values[values > 0].min())) - (lowest == 0))
+        low = math.floor(math.log10(1.02 * values[values > 0].min()))
+        if lowest == 0:
+            low -= 1  # the bottom line stands for zero
+        low = min(low, top - 1)
         has_zero = lowest == 0 or low < top - _MAX_DECADES
         return AxisRange(10.0 ** max(low, top - _MAX_DECADES), 10.0**top, is_log=True, has_zero=has_zero)
+
     has_floor = is_level and lowest > highest - lowest and 2 < lowest < _MAX_EXACT_FLOAT
     floor = float(math.floor(lowest) - 1) if has_floor else 0.0
-    wanted = (highest - floor) * 1.15
-    magnitude = 10.0 ** math.floor(math.log10(wanted))
+    min_size = (highest - floor) * 1.15
+    magnitude = 10.0 ** math.floor(math.log10(min_size))
     rounds = (2, 4, 6, 8, 10, 20) if is_whole else (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
-    size = next(step * magnitude for step in rounds if step * magnitude >= wanted * 0.999_999)
+    size = next(step * magnitude for step in rounds if step * magnitude >= min_size * 0.999_999)
     return AxisRange(floor, floor + size)
