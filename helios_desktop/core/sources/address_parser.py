@@ -24,7 +24,7 @@ _ZONED: Final = re.compile(r"([0-9a-f:.]+%[\w.-]+)(:\d+)?", re.IGNORECASE | re.A
 _LINK_SCHEME: Final = "helios:"
 
 _LINK: Final = re.compile(r"helios://([a-z0-9.-]{1,253}|\[[0-9a-f:.]{2,45}\]):(\d{1,5})/?", re.ASCII | re.IGNORECASE)
-"""Only ASCII letters: others can imitate a host name that the user knows."""
+"""A link can have only ASCII letters, because others can imitate a host name that the user knows."""
 
 
 class LinkError(ValueError):
@@ -48,6 +48,7 @@ def parse_address(text: str) -> Address:
     for other in LIVE_SOURCES.values():
         if (address := other.parse_address(text)) is not None:
             return address
+
     explicit = _EXPLICIT_SCHEME.match(text)
     name = "" if explicit is None else explicit[1].lower()
     source = source_of_scheme(name.removesuffix("+http"))
@@ -56,14 +57,17 @@ def parse_address(text: str) -> Address:
         raise AddressError(f"Unsupported scheme “{name}”: use {others}http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
         raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
+
     host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))
     path = _prefix(path)
     if source is not None:
         scheme: Scheme = "https" if name == f"{source.name}s" else "http"
         return Address(scheme, host, port or source.default_port, path, source.name, is_plain=name.endswith("+http"))
+
     owner = next((other.name for other in LIVE_SOURCES.values() if port in other.ports), None)
     if port and owner and not path and not name.startswith("ws"):
         return Address("https" if name == "https" else "http", host, port, source=owner, is_plain=name == "http")
+
     is_local = Address("http", host, 80).is_loopback
     if name:
         scheme = _SCHEMES[name]
@@ -102,26 +106,30 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
             message has the number of the first bad one.
     """
     parts = split_addresses(text)
+    if len(parts) < 2:
+        return (parse_address("".join(parts)),)
+
     scheme = _EXPLICIT_SCHEME.match(text.strip())
     # As in `etcd://one:2379,two:2379`: the scheme of another source is that of all addresses.
     prefix = scheme[0] if scheme is not None and scheme[1].lower() not in {*_SCHEMES, "unix", "unixs"} else ""
-    if len(parts) < 2:
-        return (parse_address("".join(parts)),)
+
     addresses: dict[str, Address] = {}
     for number, part in enumerate(parts, 1):
         try:
             address = parse_address(part if "://" in part else prefix + part)
         except AddressError as error:
             raise AddressError(f"Address {number}: {error}") from None
+
         source = next((LIVE_SOURCES[other.source] for other in addresses.values() if not other.is_helios), None)
         if address.is_helios and source is not None:
             address = parse_address(source.qualify(part))  # as in `https://one:2379,https://one:2479`
         if address.is_ssh and "://" not in part:
-            model = next(iter(addresses.values()))
-            address = replace(address, user=address.user or model.user, port=address.port or model.port)
+            first_address = next(iter(addresses.values()))
+            address = replace(address, user=address.user or first_address.user, port=address.port or first_address.port)
+
         if address.name in addresses:
-            first = list(addresses).index(address.name) + 1
-            raise AddressError(f"Address {number} is the same server as address {first}: remove one of them.")
+            other_number = list(addresses).index(address.name) + 1
+            raise AddressError(f"Address {number} is the same server as address {other_number}: remove one of them.")
         addresses[address.name] = address
     return tuple(addresses.values())
 

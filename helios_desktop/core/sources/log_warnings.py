@@ -73,7 +73,10 @@ def read_warnings(
         At most `MAX_WARNINGS`, in the stored order. The list is empty if the JSON is missing or damaged.
     """
     try:
-        stored = msgspec.json.decode(meta.get("warnings", "[]"), type=list[LogWarning])[:MAX_WARNINGS]
+        warnings = msgspec.json.decode(meta.get("warnings", "[]"), type=list[LogWarning])[:MAX_WARNINGS]
     except DECODE_ERRORS:
         return []
-    return [row for row in stored if row.last_ns >= (since_ns or 0) and (until_ns is None or row.first_ns < until_ns)]
+
+    if until_ns is not None:
+        warnings = [warning for warning in warnings if warning.first_ns < until_ns]
+    return [warning for warning in warnings if warning.last_ns >= (since_ns or 0)]

@@ -53,7 +53,9 @@ class Pace:
 
     def __init__(self, least: int = 1, rank: float = 0.0) -> None:
         """Start at the slowdown `least`."""
-        self.slowdown = self.promised = self._least = least
+        self._least = least
+        self.slowdown = least
+        self.promised = least
         self._rank = rank
         self._promised_until_ns = 0
 
@@ -66,8 +68,10 @@ class Pace:
             is_calm: The cluster has no open incident. If False, only the part of `level` above `CALM_LEVELS` applies.
         """
         doublings = int(max(0.0, level if is_calm else level - CALM_LEVELS) + self._rank)
-        before, self.slowdown = self.slowdown, min(self._least << doublings, MAX_SLOWDOWN)
-        if self.slowdown < before:
+        old_slowdown = self.slowdown
+        self.slowdown = min(self._least << doublings, MAX_SLOWDOWN)
+
+        if self.slowdown < old_slowdown:
             self._promised_until_ns = now_ns + self.promised * _SETTLING_NS
         if self.slowdown > self.promised or now_ns >= self._promised_until_ns:
             self.promised = self.slowdown

@@ -22,7 +22,8 @@ read_frame: Final = decode
 
 def add_source(source: Source) -> None:
     """Register a source and its reader for the whole process. It replaces a source with the same name."""
-    SOURCES[source.name], READERS[source.name] = source, source.reader
+    SOURCES[source.name] = source
+    READERS[source.name] = source.reader
     if isinstance(source, LiveSource):
         LIVE_SOURCES[source.name] = source
         OTHER_PORTS.update(source.ports)

@@ -61,54 +61,61 @@ def apply_status(
     """
     role = role_of(status.state)
     peers = status.peer_details
-    (after_ns, offset_ns) = times_ns
+    after_ns, offset_ns = times_ns
+
     leader = None if role is Role.CANDIDATE else status.leader_id
     has_leader = None
     if leader is not None or role is Role.LEADER:
         has_leader = True
     elif role is Role.CANDIDATE or is_unled:
         has_leader = False
-    position = MemberStatus(
+
+    member_status = MemberStatus(
         after_ns,
         observation.received_ns,
-        role,
-        status.term,
-        leader,
-        has_leader,
-        status.commit_index,
-        status.last_applied,
+        role=role,
+        term=status.term,
+        leader=leader,
+        has_leader=has_leader,
+        commit_index=status.commit_index,
+        applied_index=status.last_applied,
         log_end=None if status.indices is None else status.indices.last_log,
         match_indices={peer.id: peer.match_index for peer in peers if peer.match_index is not None},
     )
+
     by_peer = latency_by_peer(status)
     is_first = report.status is None
-    report = with_status(_apply_go_parts(report, status, by_peer, observation), position, observation)
+    report = _apply_go_parts(report, status, by_peer, observation)
+    report = with_status(report, member_status, observation)
     report = _with_other_role(report, status.state)
     if by_peer:
         # The Go gateway has no figures about a peer while the first request to it hangs.
-        unanswered = {peer.id: PeerLatency(peer.id, last_contact_unix=0) for peer in peers}
-        report = apply_contacts(report, unanswered | by_peer, observation, offset_ns)
+        silent_peers = {peer.id: PeerLatency(peer.id, last_contact_unix=0) for peer in peers}
+        report = apply_contacts(report, silent_peers | by_peer, observation, offset_ns)
+
     if status.peers is None:
         # An earlier list must not count as current: it would bring back a member that was removed since.
         itself = Sourced((ListedMember(status.node_id),), observation) if is_first else None
         return replace(report, node=status.node_id, members=itself, hides_members=is_first or report.hides_members)
-    addresses = dict.fromkeys(status.peer_ids or (), "") | {peer.id: peer.address for peer in peers}
+
+    peer_ids = status.peer_ids or ()
     # Some servers list all members. But a node does not replicate its log to itself.
-    is_twice = (status.peer_ids or ()).count(status.node_id) > 1 or status.node_id in {
-        *by_peer,
-        *position.match_indices,
-    }
+    replicates_to_itself = status.node_id in by_peer or status.node_id in member_status.match_indices
+    is_twice = peer_ids.count(status.node_id) > 1 or replicates_to_itself
+
+    addresses = dict.fromkeys(peer_ids, "") | {peer.id: peer.address for peer in peers}
     addresses[status.node_id] = ""
-    listed = tuple(ListedMember(*member) for member in sorted(addresses.items()))
-    known = report.members
-    if known is None or known.value != listed or known.observation.epoch != observation.epoch:
-        known = Sourced(listed, observation)
-    return replace(report, node=status.node_id, members=known, lists_itself_twice=is_twice, hides_members=False)
+    member_list = tuple(ListedMember(*member) for member in sorted(addresses.items()))
+    members = report.members
+    if members is None or members.value != member_list or members.observation.epoch != observation.epoch:
+        members = Sourced(member_list, observation)
+    return replace(report, node=status.node_id, members=members, lists_itself_twice=is_twice, hides_members=False)
 
 
 def _with_other_role(report: MemberReport, state: str | None) -> MemberReport:
-    is_other = state and report.has_role(Role.UNKNOWN) and state.lower() != Role.UNKNOWN
-    other_role = safe_name(state or "")[:_MAX_ROLE] if is_other else ""
+    other_role = ""
+    if state and report.has_role(Role.UNKNOWN) and state.lower() != Role.UNKNOWN:
+        other_role = safe_name(state)[:_MAX_ROLE]
     return report if other_role == report.other_role else replace(report, other_role=other_role)
 
 
@@ -127,12 +134,13 @@ def apply_contacts(
     """
     if report.role is None or report.role.value not in _RPC_SENDERS:
         return report if report.contacts is None else replace(report, contacts=None)
+
     contacts = {}
-    known = {} if report.contacts is None else report.contacts.value
+    old_contacts = {} if report.contacts is None else report.contacts.value
     by_rpc = _latency_by_rpc(report.latency, observation.received_ns)
     for name, peer in peers.items():
         last_s = peer.last_contact_unix
-        before = known.get(name, Contact())
+        before = old_contacts.get(name, Contact())
         contact = _with_errors(before, peer, report.role.at_ns, observation.received_ns)
         if last_s is None:
             contacts[name] = contact
@@ -140,7 +148,9 @@ def apply_contacts(
             contacts[name] = replace(contact, quiet_ns=0)
         else:
             last_ns = min(max(0, last_s * NS - offset_ns), observation.received_ns)
-            entries = peer.append_entries or (by_rpc[name].append_entries if name in by_rpc else None)
+            entries = peer.append_entries
+            if entries is None and name in by_rpc:
+                entries = by_rpc[name].append_entries
             counts = _with_counts(before.counts, peer, entries, observation.received_ns)
             contacts[name] = replace(contact, contact_ns=last_ns, quiet_ns=last_ns, counts=counts)
     return replace(report, contacts=Sourced(contacts, observation))
@@ -156,12 +166,13 @@ def _with_errors(before: Contact, peer: PeerLatency, role_ns: int, now_ns: int) 
 
 
 def _with_counts(
-    known: tuple[RequestCounts, ...], peer: PeerLatency, entries: Stats | None, now_ns: int
+    history: tuple[RequestCounts, ...], peer: PeerLatency, entries: Stats | None, now_ns: int
 ) -> tuple[RequestCounts, ...]:
     # The Go gateway counts errors only for all kinds of RPCs together (wire.md §3.5).
     stats = peer.aggregated
     if stats is None:
         return ()
+
     new = RequestCounts(
         at_ns=now_ns,
         answered=stats.count,
@@ -169,14 +180,19 @@ def _with_counts(
         typical_ms=_typical_ms(entries or stats),
         fastest_ms=stats.min_value_ms,
     )
-    last = known[-1] if known else None
+
+    last = history[-1] if history else None
     if last is None or new.answered < last.answered or new.failed < last.failed:
         return (new,)
     if now_ns - last.at_ns < NS // 2:
-        return known
+        return history
+
     # The Go gateway's minimum covers only the last hundred requests (wire.md §3.5). Without any, it is 0.
-    new = replace(new, fastest_ms=min(new.fastest_ms, last.fastest_ms or new.fastest_ms))
-    return (*known[1 - KEPT_COUNTS :], new) if now_ns - last.at_ns <= _RPC_LATENCY_VALID_NS else (new,)
+    if last.fastest_ms:
+        new = replace(new, fastest_ms=min(new.fastest_ms, last.fastest_ms))
+    if now_ns - last.at_ns > _RPC_LATENCY_VALID_NS:
+        return (new,)
+    return (*history, new)[-KEPT_COUNTS:]
 
 
 def _typical_ms(stats: Stats) -> float:
@@ -185,7 +201,8 @@ def _typical_ms(stats: Stats) -> float:
     Requests that hung while it was lost end up to a minute after its return, and can then be most of the samples.
     Beside those, only a minimum that is late too says something about new requests.
     """
-    if (stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms) >= _HUNG_MS:
+    slow_request_ms = stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms
+    if slow_request_ms >= _HUNG_MS:
         return stats.min_value_ms if stats.min_value_ms >= _LATE_MS else 0
     return stats.avg_value_ms if stats.p50_value_ms is None else stats.p50_value_ms
 
@@ -199,14 +216,20 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
         observation: The frame that contained the change.
     """
     role = role_of(change.new_state)
-    is_known = report.has_role(role)
+    is_same_role = report.has_role(role)
     # The Go gateway leaves the term at 0, which means that it is unknown (wire.md §3).
-    if is_known and (change.term <= 0 or change.term == report.present_term):
+    has_term = change.term > 0
+    is_new_term = has_term and change.term != report.present_term
+    if is_same_role and not is_new_term:
         return _with_other_role(report, change.new_state)
-    term = report.term
-    if change.term != report.present_term or change.term <= 0:
-        term = Sourced(change.term, observation) if change.term > 0 else None
-    report = replace(report, role=report.role if is_known else Sourced(role, observation), term=term, stopped=None)
+
+    if not has_term:
+        term = None
+    elif is_new_term:
+        term = Sourced(change.term, observation)
+    else:
+        term = report.term
+    report = replace(report, role=report.role if is_same_role else Sourced(role, observation), term=term, stopped=None)
     return _with_other_role(report, change.new_state)
 
 
@@ -219,19 +242,21 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
             does not mention keep their earlier time.
         observation: The frame or response that contained the metrics.
     """
-    known = report.metrics
-    lacking_ns = {}
-    if known is not None and not metrics.is_complete:
-        new = metrics.metrics
-        removed = set(metrics.removed)
-        merged = [
-            (name, metric)
-            for name, metric in (known.value.metrics | new).items()
-            if name in new or removed.isdisjoint((name, name.partition("{")[0]))
-        ]
-        metrics = CustomMetrics(dict(merged[-MAX_METRICS:]))  # new names in each message must not fill the memory
-        earlier_ns = report.lacking_metrics_ns
-        lacking_ns = {name: earlier_ns.get(name, known.at_ns) for name in metrics.metrics if name not in new}
+    old = report.metrics
+    if old is None or metrics.is_complete:
+        return replace(report, metrics=Sourced(metrics, observation), lacking_metrics_ns={})
+
+    new = metrics.metrics
+    removed_names = set(metrics.removed)
+    entries = []
+    for name, metric in (old.value.metrics | new).items():
+        name_without_labels = name.partition("{")[0]
+        if name in new or removed_names.isdisjoint((name, name_without_labels)):
+            entries.append((name, metric))
+    metrics = CustomMetrics(dict(entries[-MAX_METRICS:]))  # new names in each message must not fill the memory
+
+    earlier_ns = report.lacking_metrics_ns
+    lacking_ns = {name: earlier_ns.get(name, old.at_ns) for name in metrics.metrics if name not in new}
     return replace(report, metrics=Sourced(metrics, observation), lacking_metrics_ns=lacking_ns)
 
 
@@ -240,8 +265,12 @@ def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberRepor
 
     Call this before `apply_metrics`, because each metric is compared with its previous value in the report.
     """
-    known = {} if report.metrics is None else report.metrics.value.metrics
-    means = {name: mean for name, metric in metrics.items() if (mean := metric.mean(known.get(name))) is not None}
+    old_metrics = {} if report.metrics is None else report.metrics.value.metrics
+    means = {}
+    for name, metric in metrics.items():
+        mean = metric.mean(old_metrics.get(name))
+        if mean is not None:
+            means[name] = mean
     return replace(report, means=means) if means else report
 
 
@@ -250,25 +279,31 @@ def _apply_go_parts(
 ) -> MemberReport:
     """Apply the parts that only the Go gateway puts into a status; return the same object if there are none."""
     latency = report.latency
-    uptime = report.uptime
-    snapshot = report.snapshot
     if by_peer:
         last = report.status
         is_mix = last is not None and latency is not None and latency.observation is last.observation
         if is_mix or not _latency_by_rpc(latency, observation.received_ns):
             latency = Sourced(Latency(peers=by_peer), observation)
+
+    uptime = report.uptime
     if status.uptime_stats is not None or status.uptime is not None:
         sessions = None if status.uptime_stats is None else status.uptime_stats.total_sessions
         uptime = Sourced(Uptime(status.uptime or "", sessions, statistics=status.uptime_stats), observation)
+
+    snapshot = report.snapshot
     if status.snapshot is not None:
         if status.snapshot.has_snapshot or snapshot is None:
             snapshot = Sourced(status.snapshot.latest(), observation)
-    elif (status.snapshot_last or 0) > 0 and (snapshot is None or snapshot.value.index != status.snapshot_last):
-        snapshot = Sourced(Snapshot(status.snapshot_last), observation)
+    elif status.snapshot_last is not None and status.snapshot_last > 0:
+        old_index = None if snapshot is None else snapshot.value.index
+        if status.snapshot_last != old_index:
+            snapshot = Sourced(Snapshot(status.snapshot_last), observation)
+
     table = status.custom_metrics
     if table is not None:
         metrics = CustomMetrics(table.metrics, is_complete=len(table.metrics) == table.total_metrics)
         report = apply_metrics(report, metrics, observation)
+
     if not by_peer and uptime is report.uptime and snapshot is report.snapshot:
         return report
     return replace(report, latency=latency, uptime=uptime, snapshot=snapshot)
@@ -280,32 +315,34 @@ def latency_by_peer(status: Status) -> dict[str, PeerLatency]:
     for peer in status.peers or ():
         if isinstance(peer, str) or peer.latency is None:
             continue
-        reported = peer.latency
+
+        latency = peer.latency
         stats = Stats(
-            count=reported.sample_count or 0,
-            avg_value_ms=reported.avg_latency_ms or 0.0,
-            min_value_ms=reported.min_latency_ms or 0.0,
-            max_value_ms=reported.max_latency_ms or 0.0,
-            p50_value_ms=reported.p50_latency_ms,
-            p90_value_ms=reported.p90_latency_ms,
-            p99_value_ms=reported.p99_latency_ms,
-            last_value_ms=reported.last_latency_ms,
-            error_count=reported.error_count,
+            count=latency.sample_count or 0,
+            avg_value_ms=latency.avg_latency_ms or 0.0,
+            min_value_ms=latency.min_latency_ms or 0.0,
+            max_value_ms=latency.max_latency_ms or 0.0,
+            p50_value_ms=latency.p50_latency_ms,
+            p90_value_ms=latency.p90_latency_ms,
+            p99_value_ms=latency.p99_latency_ms,
+            last_value_ms=latency.last_latency_ms,
+            error_count=latency.error_count,
         )
         by_peer[peer.id] = PeerLatency(
             peer_id=peer.id,
             address=peer.address,
             aggregated=stats,
-            last_contact_unix=reported.last_contact_unix,
-            reachable=reported.reachable,
-            consecutive_errors=reported.consecutive_errors,
-            connection_healthy=reported.connection_healthy,
+            last_contact_unix=latency.last_contact_unix,
+            reachable=latency.reachable,
+            consecutive_errors=latency.consecutive_errors,
+            connection_healthy=latency.connection_healthy,
         )
     return by_peer
 
 
-def _latency_by_rpc(known: Sourced[Latency] | None, now_ns: int) -> dict[str, PeerLatency]:
+def _latency_by_rpc(latency: Sourced[Latency] | None, now_ns: int) -> dict[str, PeerLatency]:
     """Return the peers with recent latency for each kind of RPC, which is better than the mix in a status."""
-    if known is None or now_ns - known.observation.received_ns > _RPC_LATENCY_VALID_NS:
+    if latency is None or now_ns - latency.observation.received_ns > _RPC_LATENCY_VALID_NS:
         return {}
-    return {name: peer for name, peer in (known.value.peers or {}).items() if peer.append_entries is not None}
+    peers = latency.value.peers or {}
+    return {name: peer for name, peer in peers.items() if peer.append_entries is not None}

@@ -57,7 +57,8 @@ class Tokens:
         if expiry_s is not None:
             self.expires_ns = int(expiry_s * NS)
             if has_login:
-                self.renew_ns = self._expires_soon_ns = self.expires_ns - int(RENEW_BEFORE_EXPIRY_S * NS)
+                self._expires_soon_ns = self.expires_ns - int(RENEW_BEFORE_EXPIRY_S * NS)
+                self.renew_ns = self._expires_soon_ns
 
     def needs_login(self, now_ns: EpochNs) -> bool:
         """Return whether a token must be fetched before connecting: there is none, or it expires soon.
@@ -107,8 +108,12 @@ class Tokens:
 
     def clear(self) -> None:
         """Forget the access token, the refresh token and their deadlines, so that a new login is needed."""
-        self.token = self.refresh_token = ""
-        self.expires_ns = self.renew_ns = self._expires_soon_ns = self._received_ns = None
+        self.token = ""
+        self.refresh_token = ""
+        self.expires_ns = None
+        self.renew_ns = None
+        self._expires_soon_ns = None
+        self._received_ns = None
 
     def renewal_failed(self, now_ns: EpochNs, *, permanent: bool, retry_after_s: float = 0.0) -> None:
         """Keep the token, which may be valid until it expires, and schedule the next renewal.
@@ -189,7 +194,8 @@ class Authenticator:
 
         Check `is_current` first.
         """
-        request, self._request = self._request, None
+        request = self._request
+        self._request = None
         self._tokens.apply_login(answer, now_ns)
         if request is not None and request.path:
             self.path = request.path
@@ -197,21 +203,27 @@ class Authenticator:
 
     def on_failure(self, failure: Failure) -> LogIn | Refresh | None:
         """Handle the failure of the current request. Return the next one to try, None if there is no other way."""
-        request, self._request = self._request, None
+        request = self._request
+        self._request = None
+        if request is None:
+            return None
         if failure.cause is Cause.TOO_MANY_LOGINS:
             return None  # another login would be rejected too, and the refresh token was not used up
-        if request is not None and not request.path:
+
+        is_refresh = not request.path
+        if is_refresh:
             if failure.cause not in _NEVER_ARRIVED:
                 self._tokens.refresh_token = ""
             if is_rejection(failure.cause):
                 return self.fetch_token()
-        if request is not None and request.untried_paths and failure.cause is Cause.NOT_FOUND:
+        if request.untried_paths and failure.cause is Cause.NOT_FOUND:
             return self._log_in(request.untried_paths)
         return None
 
     def cancel(self) -> CancelLogin | None:
         """Abandon the current request, and return the effect that cancels it; None if there is no request."""
-        request, self._request = self._request, None
+        request = self._request
+        self._request = None
         if request is None:
             return None
         if not request.path:

@@ -33,9 +33,9 @@ from helios_protocol.messages import Envelope, Malformed, ServerError, Unknown
 from helios_protocol.timestamps import NS, EpochNs
 
 REQUEST_TIMEOUT_S: Final = 15.0
-"""For a whole request, including the connection; for a WebSocket, until it is open."""
+"""The time limit of a whole request, including the connection. For a WebSocket, it applies until that is open."""
 READ_TIMEOUT_S: Final = 8.0
-"""For a REST request. The Go gateway's uptime history can hang forever (wire.md §5), and others must not wait."""
+"""The time limit of a REST request. The Go gateway's uptime history can hang (wire.md §5), and others must not wait."""
 DOWNLOAD_TIMEOUT_S: Final = 780.0
 """Longer than a gateway takes at most to queue, create and send a part."""
 MAX_RECORDING_BYTES: Final = 1024**3
@@ -46,7 +46,7 @@ MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
 TOO_BIG: Final = f"more than {size_text(MAX_MESSAGE_BYTES)}"
 
 _MAX_BODY_BYTES: Final = 64 * 1024
-"""For logins and errors."""
+"""How much is read of the response to a login, or of an error."""
 _CHUNK_BYTES: Final = 256 * 1024
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
 """Some gateways respond with 403 or 423 if the account is locked."""
@@ -80,7 +80,10 @@ class RestResponse:
 
 
 class _CountingProtocol(asyncio.Protocol):
-    """Stands before aiohttp's protocol, which reports only whole messages."""
+    """Reports the bytes that arrive, and passes them on to aiohttp's protocol."""
+
+    # WORKAROUND(aiohttp 3.14): a WebSocket reports only whole messages.
+    # Remove this class when aiohttp can report the progress of a message.
 
     def __init__(self, protocol: Any, on_bytes: Callable[[int], None]) -> None:
         self._protocol = protocol
@@ -188,6 +191,7 @@ class GatewayClient:
         query = {} if self._node is None else {"node": self._node}
         if histogram:
             query["name"] = histogram
+
         async with self._http.request(
             hdrs.METH_GET,
             call.value,
@@ -199,11 +203,13 @@ class GatewayClient:
         ) as response:
             status = response.status
             body = await read_whole_body(response, MAX_MESSAGE_BYTES)
+
         text = body.decode("utf-8", "replace")
         if status == 200 and text.lstrip().startswith("{"):
             is_suspect = self.redactor.finds_secret(text)
             is_error = is_suspect and isinstance(decode_body(BODY_TYPES[call.source], text), Malformed)
             return RestResponse(status, self.redactor.error(text) if is_error else self.redactor.data(text))
+
         failure = self._failure_of(response, text)
         text = failure.detail if is_web_page(response.headers, text) else self.redactor.error(text)
         return RestResponse(status, text, failure)
@@ -272,7 +278,8 @@ class GatewayClient:
         Raises:
             CallError: The connection or the upgrade failed, or the token has invalid characters.
         """
-        self._socket_token = token = self._checked_token(token)
+        token = self._checked_token(token)
+        self._socket_token = token
         self.has_sent_upgrade = False
         return await self._http.open_socket(
             socket_url(self._address, self._node, since),
@@ -314,9 +321,10 @@ class GatewayClient:
     ) -> aiohttp.ClientResponse:
         """Raise `CallError` for an error or a redirect, with the server's message, which aiohttp would discard."""
         response = await send(request)
-        transport = response.connection and response.connection.transport
+        transport = None if response.connection is None else response.connection.transport
         if response.status == HTTPStatus.SWITCHING_PROTOCOLS and transport and self._on_bytes:
             transport.set_protocol(_CountingProtocol(transport.get_protocol(), self._on_bytes))
+
         # The response to a login is judged by its body.
         is_page = request.method == hdrs.METH_GET and is_web_page(response.headers, "")
         if response.status in {101, 204} or (response.status == 200 and not is_page):
@@ -326,30 +334,34 @@ class GatewayClient:
         raise CallError(self._failure_of(response, body))
 
     def _failure_of(self, response: aiohttp.ClientResponse, body: str) -> Failure:
-        """Return the failure for a response that is not the expected one. Of a web page, it has the title."""
+        """Return the failure for an unexpected response. If that is a web page, the failure has its title."""
         status = response.status
+        is_login = response.method == hdrs.METH_POST
         wait_s = parse_retry_after(response.headers)
         if status in _BACKEND_DOWN:
             self._http.drop_cookies()
-        if response.method == hdrs.METH_POST:
+        if is_login:
             self._refusal_status = status
+
         if (failure := self._http.find_interception(response, body)) is not None:
-            if response.method == hdrs.METH_POST and status in _LOGIN_REJECTED:
+            if is_login and status in _LOGIN_REJECTED:
                 # The page can replace the gateway's own refusal, and retries could lock the account.
                 failure = Failure(Cause.BAD_CREDENTIALS, failure.detail, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
             return replace(failure, retry_after_s=wait_s)
         if status == 200:
             return Failure(Cause.NOT_HELIOS, f"{response.url.path}: not a Helios response", wait_s)
+
         error = decode_as(ServerError, body)
-        said = error.error if isinstance(error, ServerError) and error.error else body
+        message = error.error if isinstance(error, ServerError) and error.error else body
         is_page = is_web_page(response.headers, body)
-        text = self._http.describe_page(status_text(status), body) if is_page else self.redactor.detail(said)
+        text = self._http.describe_page(status_text(status), body) if is_page else self.redactor.detail(message)
         failure = _failure_of_status(status, text)
+
         if status in _NO_UPGRADE and hdrs.UPGRADE in response.request_info.headers:
             failure = replace(failure, diagnosis=Diagnosis.UPGRADE_REFUSED)
         if status == HTTPStatus.BAD_REQUEST and "https" in text.lower() and not self._address.is_encrypted:
             failure = Failure(Cause.TLS, failure.detail, diagnosis=Diagnosis.REDIRECTS_TO_TLS)
-        if response.method == hdrs.METH_POST:  # a login
+        if is_login:
             if status in _LOGIN_REJECTED:
                 failure = replace(failure, cause=Cause.BAD_CREDENTIALS)
             elif status == TOO_MANY_REQUESTS:
@@ -373,7 +385,8 @@ async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
     Raises:
         CallError: The login or a download failed.
     """
-    gateway, token = GatewayClient(endpoint), ""
+    gateway = GatewayClient(endpoint)
+    token = ""
 
     async def download(since_ns: int, until_ns: int, path: Path) -> bool:
         nonlocal token

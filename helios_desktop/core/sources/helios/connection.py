@@ -137,6 +137,7 @@ class Connection:
         """
         if self._socket is not None:
             self._socket.on_activity(now_ns)
+
         match event:
             case Connect() | Disconnect() | SetSubscription() | Poll():
                 self._handle_command(event, now_ns)
@@ -154,10 +155,12 @@ class Connection:
                 self._on_first_frame(epoch, now_ns)
             case SocketClosed(epoch, failure, last):
                 self._on_socket_closed(epoch, failure, last, now_ns)
-        scheduled = self._next_read()
-        if scheduled is not None and now_ns >= scheduled.at_ns:
-            self._emit(self._scheduler.start(scheduled.call, self._tokens.token, now_ns))
+
+        next_read = self._next_read()
+        if next_read is not None and now_ns >= next_read.at_ns:
+            self._emit(self._scheduler.start(next_read.call, self._tokens.token, now_ns))
         self._announce_missing_data()
+
         effects = tuple(self._effects)
         self._effects = []
         return effects
@@ -244,7 +247,8 @@ class Connection:
                 return  # another login would be rejected, and some gateways then extend the wait
         else:
             self._backoff.failures = 0
-            self._has_retried_login = self._has_renewed_expired_login = False
+            self._has_retried_login = False
+            self._has_renewed_expired_login = False
         self._start_attempt(now_ns, Cause.ASKED)
 
     def _subscribe(self, topics: frozenset[Topic]) -> None:
@@ -392,11 +396,14 @@ class Connection:
         read = self._scheduler.end(number, status, now_ns, 0.0 if failure is None else failure.retry_after_s)
         if read is None:
             return
+
         if failure is not None and failure.cause is Cause.MESSAGE_TOO_BIG:
             self._too_large[read.call] = failure
         else:
             self._too_large.pop(read.call, None)
-        socket_failure, self._socket_failure = self._socket_failure, None
+
+        socket_failure = self._socket_failure
+        self._socket_failure = None
         if socket_failure is not None:
             diagnosis = diagnose_socket_failure(socket_failure, status, failure)
             if diagnosis.cause is Cause.SOCKET_BLOCKED:

@@ -76,7 +76,9 @@ class Handover:
 
     def switch(self, now_ns: EpochNs) -> list[str]:
         """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages."""
-        waiting, self._waiting, self._until_ns = self._waiting, [], now_ns + _MAX_LAG_NS
+        waiting = self._waiting
+        self._waiting = []
+        self._until_ns = now_ns + _MAX_LAG_NS
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 
     def is_new(self, text: str, now_ns: EpochNs) -> bool:

@@ -153,6 +153,7 @@ def read(memory: Memory, report: MemberReport, observation: Observation, others:
         return _read_response(memory, report, observation, others)
     if observation.kind is Kind.SENT:
         return _read_sent(memory, report, observation)
+
     try:
         phase = connection_change(observation).phase
     except DECODE_ERRORS:
@@ -166,9 +167,11 @@ def read(memory: Memory, report: MemberReport, observation: Observation, others:
 def _read_sent(memory: Memory, report: MemberReport, observation: Observation) -> Reading[Memory]:
     request = decode_request(observation.text)
     if isinstance(request, Ping):
-        return Reading(replace(memory, pings_ns=(*memory.pings_ns[-_MAX_PINGS:], observation.received_ns)), report)
+        pings_ns = (*memory.pings_ns[-_MAX_PINGS:], observation.received_ns)
+        return Reading(replace(memory, pings_ns=pings_ns), report)
     if not isinstance(request, Subscribe | Unsubscribe):
         return Reading(memory, report)
+
     topics = request.topics if isinstance(request, Subscribe) else frozenset()
     is_wanted = Topic.STATUS in topics
     memory = replace(memory, wants_status=is_wanted, is_status_due=memory.is_status_due and is_wanted)
@@ -183,16 +186,19 @@ def _read_response(
         return Reading(memory, report)
     if observation.status >= _FIRST_ERROR_STATUS:
         return Reading(memory, report, is_error=True, is_raft_disabled=RAFT_NOT_ENABLED in observation.text.lower())
+
     if observation.source.startswith(HISTOGRAM_SOURCE):
         metric = decode_as(Metric, observation.text)
         if isinstance(metric, Metric) and metric.name:
             return Reading(memory, apply_means(report, {metric.name: metric}))
         return Reading(memory, report, is_partly_parsed=True)
+
     decoder = PartialDecoder()
     body = decode_body(body_type, observation.text, decoder)
     is_old = _is_stale_response(memory, report, body, observation)
     if not is_old:
-        memory, report = _apply(_with_naming(memory, body, others), report, body, observation, "")
+        memory = _with_naming(memory, body, others)
+        memory, report = _apply(memory, report, body, observation, timestamp="")
     return Reading(memory, report, _capabilities(memory), is_partly_parsed=bool(decoder.unread), is_out_of_order=is_old)
 
 
@@ -201,11 +207,13 @@ def _read_frame(
 ) -> Reading[Memory]:
     message = decode(observation.text)
     body = message.body
+
     is_resumed = None
-    has_simulation_ended = False
     if memory.previous_seq is not None:
         is_resumed = message.prev == memory.previous_seq and message.boot == memory.boot
         memory = replace(memory, previous_seq=None)
+
+    has_simulation_ended = False
     if message.boot is not None and memory.boot not in {None, message.boot}:
         # The gateway restarted. Its old measurements must not be mixed with the new ones.
         report = replace(report, latency=None, uptime=None, snapshot=None, metrics=None, contacts=None)
@@ -213,17 +221,22 @@ def _read_frame(
             has_simulation_ended = all(other.ended_boot != memory.boot for other in others)
             memory = replace(memory, ended_boot=memory.boot)
             report = MemberReport(report.node)
+
     is_repeated = type(body) in PUSHED and _fingerprint(observation.text) in memory.recent_pushes
     is_old = is_repeated or _is_stale(memory, report, message, observation)
-    lost = _lost_before(memory, message)
-    missed = _missed_statuses(memory, report, body, observation)
-    rtt_ns = offset_ns = None
+    lost_messages = _lost_before(memory, message)
+    missed_statuses = _missed_statuses(memory, report, body, observation)
+
+    rtt_ns = None
+    offset_ns = None
     if type(body) is Pong and memory.pings_ns:
         memory, offset_ns = _apply_pong(memory, observation.received_ns, message.timestamp)
         rtt_ns = memory.rtt_ns
+
     memory = _remember_envelope(memory, message, observation)
     if not is_old:
-        memory, report = _apply(_with_naming(memory, body, others), report, body, observation, message.timestamp)
+        memory = _with_naming(memory, body, others)
+        memory, report = _apply(memory, report, body, observation, message.timestamp)
     return Reading(
         memory,
         report,
@@ -235,8 +248,8 @@ def _read_frame(
         clock_offset_ns=offset_ns,
         frame=message,
         is_repeated=is_repeated,
-        lost=lost,
-        missed_statuses=missed,
+        lost=lost_messages,
+        missed_statuses=missed_statuses,
         is_resumed=is_resumed,
         ended_simulation=has_simulation_ended,
     )
@@ -253,15 +266,20 @@ def _capabilities(memory: Memory) -> Capabilities | None:
 def _with_naming(memory: Memory, body: Body, others: Sequence[Memory]) -> Memory:
     """Decide what it means if a status names no leader. The followers of some servers never do (wire.md §4).
 
-    Until one has been seen to, only an empty name means none, and only if no other node leads that term.
+    Until a node has named its leader, only an empty name means "no leader", and only if no other node leads that term.
     """
     if not isinstance(body, Status):
         return memory
+
     names_leader = memory.names_leader or body.leader_id not in (None, body.node_id)
-    statuses = (other.status for other in others if other.status and other.is_live)
-    is_led = any(role_of(status.state) is Role.LEADER and status.term == body.term for status in statuses)
-    is_named = names_leader or any(other.names_leader for other in others)
-    is_unled = not isinstance(body.leader, StatusLeader) and (is_named or (body.leader == "" and not is_led))
+    if isinstance(body.leader, StatusLeader):
+        is_unled = False
+    elif names_leader or any(other.names_leader for other in others):
+        is_unled = True
+    else:
+        statuses = (other.status for other in others if other.status and other.is_live)
+        is_led = any(role_of(status.state) is Role.LEADER and status.term == body.term for status in statuses)
+        is_unled = body.leader == "" and not is_led
     return replace(memory, names_leader=names_leader, is_unled=is_unled)
 
 
@@ -273,8 +291,9 @@ def _fingerprint(text: str) -> str:
 def _remember_envelope(memory: Memory, message: DecodedFrame, observation: Observation) -> Memory:
     # Without a fraction of a second, two different changes can have the same text.
     if type(message.body) in PUSHED and message.seq is None and "." in message.timestamp:
-        pushes = (*memory.recent_pushes[-MAX_REMEMBERED_PUSHES + 1 :], _fingerprint(observation.text))
-        memory = replace(memory, recent_pushes=pushes)
+        pushes = (*memory.recent_pushes, _fingerprint(observation.text))
+        memory = replace(memory, recent_pushes=pushes[-MAX_REMEMBERED_PUSHES:])
+
     if message.boot is None and message.seq is None:
         return memory
     return replace(
@@ -288,7 +307,7 @@ def _remember_envelope(memory: Memory, message: DecodedFrame, observation: Obser
 
 
 def _lost_before(memory: Memory, message: DecodedFrame) -> int | None:
-    """Return `Reading.lost`.
+    """Return how many messages were lost before this one: None if there is no gap, 0 if their number is unknown.
 
     The demo gateway names the previous message in `prev`, and sends an `error` after it has dropped messages. Only that
     says how many, because `seq` also counts the messages to other clients.
@@ -297,7 +316,8 @@ def _lost_before(memory: Memory, message: DecodedFrame) -> int | None:
         return None
     if type(message.body) is ServerError and (message.body.lost or 0) > 0:
         return message.body.lost
-    return 0 if memory.seq not in {None, message.prev} and message.boot == memory.boot else None
+    has_gap = memory.seq not in {None, message.prev} and message.boot == memory.boot
+    return 0 if has_gap else None
 
 
 def _missed_statuses(memory: Memory, report: MemberReport, body: Body, observation: Observation) -> int:
@@ -307,7 +327,8 @@ def _missed_statuses(memory: Memory, report: MemberReport, body: Body, observati
         return 0
     if last is None or last.observation.epoch != observation.epoch:
         return 0
-    return max(0, round((observation.received_ns - last.at_ns) / STATUS_PERIOD_NS) - 1)
+    periods = round((observation.received_ns - last.at_ns) / STATUS_PERIOD_NS)
+    return max(0, periods - 1)
 
 
 def _is_stale(memory: Memory, report: MemberReport, message: DecodedFrame, observation: Observation) -> bool:
@@ -321,21 +342,25 @@ def _is_stale(memory: Memory, report: MemberReport, message: DecodedFrame, obser
         return False
     if message.seq is not None and memory.seq is not None and message.boot == memory.boot:
         return message.seq < memory.seq
+
     before = memory.status_timestamp
     after = message.timestamp
     # Up to the second, timestamps in UTC sort like the times.
-    if after == before or (after[:19] > before[:19] and after[-1:] == before[-1:] == "Z"):
+    is_later_second = after.endswith("Z") and before.endswith("Z") and after[:19] > before[:19]
+    if after == before or is_later_second:
         return False
     sent_before_ns = parse_timestamp(before)
     sent_ns = parse_timestamp(after)
     if sent_before_ns is None or sent_ns is None or sent_ns >= sent_before_ns:
         return False
+
     if isinstance(body, Status):
         # If the server's clock was set back, the uptime still rose.
         uptime_before_ns = _uptime_ns(memory.status)
         uptime_after_ns = _uptime_ns(body)
         if uptime_before_ns is not None and uptime_after_ns is not None:
             return uptime_after_ns <= uptime_before_ns
+
     # A message that was overtaken arrives right behind the other one.
     is_right_behind = observation.received_ns - last.at_ns <= STATUS_PERIOD_NS // 2
     return sent_before_ns - sent_ns <= MAX_DELAY_NS and is_right_behind
@@ -353,6 +378,7 @@ def _is_stale_response(memory: Memory, report: MemberReport, body: Body, observa
         return False
     if safe_name(body.node_id) != report.node:
         return True  # a load balancer has passed the request to another node
+
     before_ns = _uptime_ns(memory.status)
     after_ns = _uptime_ns(body)
     return before_ns is not None and after_ns is not None and after_ns < before_ns
@@ -377,21 +403,30 @@ def _apply_pong(memory: Memory, now_ns: int, timestamp: str) -> tuple[Memory, in
     before the pong was made, or else to the oldest.
     """
     server_ns = parse_timestamp(timestamp)
-    known_ns = memory.clock_offset_ns
+    old_offset_ns = memory.clock_offset_ns
     error_ns = memory.offset_error_ns
     rounding_ns = 0 if "." in timestamp else NS
-    made_ns = now_ns if server_ns is None or known_ns is None else server_ns + rounding_ns - known_ns + error_ns
-    answered = max(1, bisect_right(memory.pings_ns, made_ns))
-    rtt_ns = max(0, now_ns - memory.pings_ns[answered - 1])
-    memory = replace(memory, pings_ns=memory.pings_ns[answered:], rtt_ns=rtt_ns)
+
+    if server_ns is None or old_offset_ns is None:
+        made_ns = now_ns
+    else:
+        made_ns = server_ns + rounding_ns - old_offset_ns + error_ns
+    answered_count = max(1, bisect_right(memory.pings_ns, made_ns))
+    rtt_ns = max(0, now_ns - memory.pings_ns[answered_count - 1])
+    memory = replace(memory, pings_ns=memory.pings_ns[answered_count:], rtt_ns=rtt_ns)
     if server_ns is None:
         return replace(memory, clock_offset_ns=None), None
+
+    # The pong was made at some time during the round trip, which gives a range for the offset.
     lowest_ns = server_ns - now_ns
     highest_ns = lowest_ns + rtt_ns + rounding_ns
     offset_ns = lowest_ns + rtt_ns // 2
-    if known_ns is None or rtt_ns < NS or not lowest_ns - error_ns <= known_ns <= highest_ns + error_ns:
+    old_offset_fits = old_offset_ns is not None and lowest_ns - error_ns <= old_offset_ns <= highest_ns + error_ns
+    if rtt_ns < NS or not old_offset_fits:
         memory = replace(memory, clock_offset_ns=offset_ns, offset_error_ns=highest_ns - offset_ns)
-    return memory, min(max(lowest_ns, 0), highest_ns)
+
+    unexplained_ns = min(max(lowest_ns, 0), highest_ns)  # the value of the range that is closest to 0
+    return memory, unexplained_ns
 
 
 def _earliest_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
@@ -405,7 +440,9 @@ def _earliest_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
 
 def _offset_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
     """Return the gateway's clock minus ours. A delay counts as part of it, so that it does not look like silence."""
-    return memory.clock_offset_ns or 0 if sent_ns is None else sent_ns - now_ns
+    if sent_ns is None:
+        return memory.clock_offset_ns or 0
+    return sent_ns - now_ns
 
 
 # --- Apply ------------------------------------------------------------------------------------------------------------
@@ -420,13 +457,14 @@ def _apply(
             memory, report = _apply_status(memory, report, body, observation, timestamp)
             if (early := memory.early_uptime) is not None:
                 return _apply_uptime(replace(memory, early_uptime=None), report, early.value, early.observation)
-        case Uptime() if memory.wants_status and report.status and report.status.observation.epoch != observation.epoch:
-            memory = replace(memory, early_uptime=Sourced(body, observation))
         case Uptime():
+            has_reconnected = report.status is not None and report.status.observation.epoch != observation.epoch
+            if memory.wants_status and has_reconnected:
+                return replace(memory, early_uptime=Sourced(body, observation)), report
             return _apply_uptime(memory, report, body, observation)
         case Latency():
             report = replace(report, latency=Sourced(body, observation))
-            # The status of a Go gateway has them too, with the role and the time that they belong to.
+            # The status of a Go gateway has the contacts too, with the role and the time that they belong to.
             if body.peers is not None and (memory.status is None or not latency_by_peer(memory.status)):
                 offset_ns = _offset_ns(memory, parse_timestamp(timestamp), observation.received_ns)
                 report = apply_contacts(report, body.peers, observation, offset_ns)
@@ -448,11 +486,13 @@ def _apply_status(
 ) -> tuple[Memory, MemberReport]:
     if before.node not in {None, safe_name(status.node_id)}:
         before = MemberReport()
+
     now_ns = observation.received_ns
     sent_ns = parse_timestamp(timestamp)
     after_ns = _earliest_ns(memory, sent_ns, now_ns)
     offset_ns = _offset_ns(memory, sent_ns, now_ns)
     report = apply_status(before, status, observation, (after_ns, offset_ns), is_unled=memory.is_unled)
+
     uptime_ns = _uptime_ns(status)
     if uptime_ns is not None:
         last = memory.status
@@ -465,6 +505,7 @@ def _apply_status(
         ):
             restart = _restart_by_uptime(_uptime_ns(last), uptime_ns, before.status.observation, observation)
         report = _with_start(report, uptime_ns, restart or _restart_by_sessions(before, report), observation)
+
     if memory.has_ended or report.restart is not before.restart:
         report = replace(report, statuses=report.statuses[-1:])
     memory = replace(
@@ -487,11 +528,14 @@ def _apply_uptime(
     # The responses of a Go gateway come from another clock than its statuses, and may arrive late.
     if uptime_ns is None or (memory.is_go_gateway and restart is None):
         return memory, report
+
     if restart is None and old is not None and (old.value.statistics is None) is (uptime.statistics is None):
         restart = _restart_by_uptime(old.value.current_ns, uptime_ns, old.observation, observation)
     report = _with_start(report, uptime_ns, restart, observation)
     if report.restart is before.restart:
         return memory, report
+
+    # Only the statuses of the new process count. If there are none yet, the last status of the old process stays.
     statuses = tuple(status for status in report.statuses if status.at_ns >= observation.received_ns - uptime_ns)
     return replace(memory, has_ended=not statuses), replace(report, statuses=statuses or report.statuses[-1:])
 
@@ -500,12 +544,16 @@ def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, obser
     """Return the restart that two uptimes show. `last` reported the old one."""
     if old_ns is None:
         return None
+
     elapsed_ns = observation.received_ns - last.received_ns
-    if elapsed_ns + RESTART_TOLERANCE_NS < new_ns > old_ns - 10 * NS:
-        return None  # it already ran at the last report, which has overtaken this one
+    if new_ns > elapsed_ns + RESTART_TOLERANCE_NS and new_ns > old_ns - 10 * NS:
+        return None  # the process already ran at the last report, which has overtaken this one
+
     # After a long break, the new process may have been running longer than the old one had.
     break_ns = 0 if last.epoch == observation.epoch else elapsed_ns
-    return Restart(last.received_ns, old_ns, new_ns) if new_ns < max(old_ns, break_ns) - RESTART_TOLERANCE_NS else None
+    if new_ns < max(old_ns, break_ns) - RESTART_TOLERANCE_NS:
+        return Restart(last.received_ns, old_ns, new_ns)
+    return None
 
 
 def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart | None:
@@ -521,21 +569,24 @@ def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart |
 def _with_start(
     report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
 ) -> MemberReport:
-    known = report.restart
-    old = report.started_ns
+    """Return the report with the start time of the node's process, and with the restart if that is new."""
+    old_start = report.started_ns
     started_ns = max(0, observation.received_ns - max(0, uptime_ns))
-    # It started after the last connection had reported its uptime, in whichever kind of message.
-    has_reconnected = old is not None and old.observation.epoch != observation.epoch
-    if restart is None and old is not None and has_reconnected and started_ns > old.at_ns:
-        restart = Restart(old.at_ns, old.at_ns - old.value, uptime_ns)
+
+    # A process has restarted if it started after the last connection had reported an uptime, in any kind of message.
+    has_reconnected = old_start is not None and old_start.observation.epoch != observation.epoch
+    if restart is None and old_start is not None and has_reconnected and started_ns > old_start.at_ns:
+        restart = Restart(old_start.at_ns, old_start.at_ns - old_start.value, uptime_ns)
+
     # A response can show a restart before the next status does.
-    if restart is not None and (known is None or known.at_ns <= restart.after_ns):
+    last_restart = report.restart
+    if restart is not None and (last_restart is None or last_restart.at_ns <= restart.after_ns):
         # If the uptime is a message of its own, statuses can show that the process ran for longer.
         is_in_status = report.status is not None and report.status.observation is observation
-        earlier = () if is_in_status and not has_reconnected else report.statuses
-        ran_ns = [status.after_ns for status in earlier if status.at_ns < started_ns - RESTART_TOLERANCE_NS]
-        known = Sourced(replace(restart, after_ns=max([restart.after_ns, *ran_ns])), observation)
-    return replace(report, started_ns=Sourced(started_ns, observation), restart=known)
+        earlier_statuses = () if is_in_status and not has_reconnected else report.statuses
+        ran_ns = [status.after_ns for status in earlier_statuses if status.at_ns < started_ns - RESTART_TOLERANCE_NS]
+        last_restart = Sourced(replace(restart, after_ns=max([restart.after_ns, *ran_ns])), observation)
+    return replace(report, started_ns=Sourced(started_ns, observation), restart=last_restart)
 
 
 READER: Final = Reader(Memory, Capabilities(), read)

@@ -36,7 +36,7 @@ def token_expiry_s(token: str) -> float | None:
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
-"""With a name after it, the source of one metric. Only there does the Go gateway send the values of a histogram."""
+"""The source of one metric, without its name. Only there does the Go gateway send the values of a histogram."""
 
 BODY_TYPES: Final = {
     RestCall.STATUS.source: "status",

@@ -140,7 +140,13 @@ class LiveSocket:
         Returns:
             The message's text; or aiohttp's close or error frame, for `close_reason`, if the socket has ended.
         """
-        while (message := next(self.unread.get(ws, iter(())), None)) is None:
+        while True:
+            messages = self.unread.get(ws)
+            if messages is not None:
+                message = next(messages, None)
+                if message is not None:
+                    return gateway.without_secrets(message)
+
             frame = await ws.receive()
             if frame.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
                 return frame
@@ -148,12 +154,13 @@ class LiveSocket:
             if self.is_relay:
                 return gateway.redactor.data(text)
             self.unread[ws] = split_frame(text)
-        return gateway.without_secrets(message)
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
         """Return why the socket was closed. `last` is the message that ended it."""
         if last.type is aiohttp.WSMsgType.CLOSE:
-            text = f"close code {last.data}" + (f": {last.extra}" if last.extra else "")
+            text = f"close code {last.data}"
+            if last.extra:
+                text += f": {last.extra}"
             return Failure(_CAUSES.get(last.data, Cause.SERVER_CLOSED), detail_of(text))
         if last.type is not aiohttp.WSMsgType.ERROR:
             return Failure(Cause.SERVER_CLOSED, f"closed without a reason (code {self.ws.close_code})")
@@ -193,6 +200,7 @@ class HeliosSession:
         self._options = options
         self._on_observation = options.on_observation
         self._now_ns = options.now_ns
+
         self._connection = Connection(
             rng=options.rng,
             topics=options.topics,
@@ -203,12 +211,14 @@ class HeliosSession:
             login_path=endpoint.login_path,
             epoch=options.epoch,
         )
+
         self._inputs: deque[Input] = deque([Connect()])
         self._changed = asyncio.Event()
         self._running: _Running | None = None
         self._is_stepping = False
         self._is_stopping = False
-        self._polled = Poll(frozenset())
+        self._last_poll = Poll(frozenset())
+
         self._login_task: asyncio.Task[None] | None = None
         self._read_task: asyncio.Task[None] | None = None
         self._opening: asyncio.Task[aiohttp.ClientWebSocketResponse] | None = None
@@ -220,8 +230,8 @@ class HeliosSession:
         After a failure that needs the user, it waits for `reconnect_now`. If it is cancelled, it first closes its
         socket, which takes a second at most.
         """
-        offered = (_PLAIN_PROTOCOL, *self._options.relay_protocols) if self._options.relay_protocols else ()
-        gateway = GatewayClient(self._endpoint, node=self._options.node, protocols=offered, on_bytes=self._on_bytes)
+        protocols = (_PLAIN_PROTOCOL, *self._options.relay_protocols) if self._options.relay_protocols else ()
+        gateway = GatewayClient(self._endpoint, node=self._options.node, protocols=protocols, on_bytes=self._on_bytes)
         try:
             async with asyncio.TaskGroup() as group:
                 self._running = _Running(group, gateway)
@@ -250,8 +260,8 @@ class HeliosSession:
             histograms: The names of custom metrics to request individually, if `messages` has `CustomMetrics`.
         """
         poll = Poll(calls_for(messages), histograms)
-        if poll != self._polled:
-            self._polled = poll
+        if poll != self._last_poll:
+            self._last_poll = poll
             self._add_input(poll)
 
     async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
@@ -293,6 +303,8 @@ class HeliosSession:
         self._is_stopping = True
         self.disconnect()
 
+    # Inputs and effects
+
     async def _drive(self) -> None:
         self._step()
         # An open socket, or one that is being opened, adds an input when it closes.
@@ -310,7 +322,10 @@ class HeliosSession:
         """
         self._changed.clear()
         deadline_ns = self._connection.deadline_ns
-        timeout_s = None if deadline_ns is None else min(MAX_SLEEP_S, max(0.0, (deadline_ns - self._now_ns()) / NS))
+        timeout_s = None
+        if deadline_ns is not None:
+            remaining_s = max(0.0, (deadline_ns - self._now_ns()) / NS)
+            timeout_s = min(MAX_SLEEP_S, remaining_s)
         await wait_at_most(timeout_s, self._changed.wait())
 
     def _add_input(self, event: Input) -> None:
@@ -322,6 +337,7 @@ class HeliosSession:
         running = self._running
         if self._is_stepping or running is None:
             return
+
         self._is_stepping = True
         try:
             while self._inputs:
@@ -383,9 +399,10 @@ class HeliosSession:
             cause = error.failure.cause
             detail = error.failure.detail
             # The next path is tried after a 404, and the password after a refresh.
-            is_final = isinstance(request, LogIn) and cause is not Cause.NOT_FOUND
-            level, what = (logging.WARNING, "cannot log in") if is_final else (logging.DEBUG, "got no token")
-            _log.log(level, "%s: %s (cause: %s) %s", self._name, what, cause, detail)
+            if isinstance(request, LogIn) and cause is not Cause.NOT_FOUND:
+                _log.warning("%s: cannot log in (cause: %s) %s", self._name, cause, detail)
+            else:
+                _log.debug("%s: got no token (cause: %s) %s", self._name, cause, detail)
             self._add_input(LoginFailed(request.number, error.failure))
         else:
             _log.info("%s: authentication succeeded", self._name)
@@ -400,6 +417,7 @@ class HeliosSession:
             self._add_input(ReadEnded(read.number, None, error.failure))
             return
         _log.debug("%s: %s over REST: HTTP status %d", self._name, read.call, response.status)
+
         # An error is observed before its consequences, and data only once the connection is known to work.
         if response.failure is not None:
             self._observe_response(read, response)
@@ -408,17 +426,14 @@ class HeliosSession:
             self._observe_response(read, response)
 
     def _observe_response(self, read: StartRead, response: RestResponse) -> None:
-        epoch = self._connection.epoch
-        now_ns = self._now_ns()
-        source = read.source
         self._on_observation(
             Observation(
                 observer=self._name,
-                epoch=epoch,
-                received_ns=now_ns,
+                epoch=self._connection.epoch,
+                received_ns=self._now_ns(),
                 kind=Kind.REST,
                 text=response.text,
-                source=source,
+                source=read.source,
                 status=response.status,
             )
         )
@@ -436,12 +451,16 @@ class HeliosSession:
             self._opening = None
             self._add_input(SocketClosed(epoch, error.failure))
             return
+
         self._opening = None
-        self._socket = socket = LiveSocket(epoch, ws, self._now_ns(), ws.protocol in self._options.relay_protocols)
+        socket = LiveSocket(epoch, ws, self._now_ns(), is_relay=ws.protocol in self._options.relay_protocols)
+        self._socket = socket
         self._add_input(SocketOpened(epoch))
+
         reason = await self._read_socket(socket, gateway)
         while await self._switch_to_successor(socket):
             reason = await self._read_socket(socket, gateway)
+
         reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
         await socket.close()
         self._socket = None
@@ -468,7 +487,8 @@ class HeliosSession:
         """Open the successor, and read it until the switch cancels this. If it fails, the old socket stays in use."""
         cause = Cause.SERVER_CLOSED
         try:
-            socket.successor = ws = await gateway.open_socket(self._connection.token, "")
+            ws = await gateway.open_socket(self._connection.token, "")
+            socket.successor = ws
             async with asyncio.timeout(RECEIVE_TIMEOUT_S) as silence:
                 await ws.send_str(subscribe_frame(self._connection.topics))
                 await ws.send_str(PING_FRAME)
@@ -485,32 +505,40 @@ class HeliosSession:
             cause = error.failure.cause
         except (aiohttp.ClientError, OSError):
             cause = Cause.UNREACHABLE
+
         _log.warning("%s: the socket with the renewed token failed (cause: %s)", self._name, cause)
         socket.is_ready.clear()
-        failed, socket.successor, socket.renewal, socket.handover = socket.successor, None, None, None
-        if failed is not None:
-            await _close(failed)
+        successor = socket.successor
+        socket.successor = None
+        socket.renewal = None
+        socket.handover = None
+        if successor is not None:
+            await _close(successor)
 
     async def _switch_to_successor(self, socket: LiveSocket) -> bool:
         """Continue on the renewed socket, unseen by the connection. Return False if none is ready."""
         if socket.renewal is not None:
             # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
             await wait_at_most(MIN_SOCKET_AGE_S, socket.is_ready.wait())
+
         renewal = socket.renewal
         successor = socket.successor
         handover = socket.handover
         running = self._running
         if renewal is None or handover is None or running is None:
             return False
+
         renewal.cancel()
         await asyncio.wait({renewal})
         if successor is None or not socket.is_ready.is_set() or not self._connection.is_current(socket.epoch):
             return False
+
         running.group.create_task(_close(socket.ws))
         socket.ws = successor
         socket.successor = None
         socket.renewal = None
         socket.is_ready.clear()
+
         for text in handover.switch(self._now_ns()):
             self._pass_on(socket, text, self._now_ns())
         self.subscribe(self._connection.topics)
@@ -527,8 +555,8 @@ class HeliosSession:
 
     async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
         """Pass on every message, without secrets, until the socket closes or can be replaced. Return why."""
-        burst = 0
-        burst_ns = 0
+        burst_count = 0
+        burst_start_ns = 0
         while True:
             text = await socket.receive(socket.ws, gateway)
             if not isinstance(text, str):
@@ -536,22 +564,24 @@ class HeliosSession:
             if not socket.has_message:
                 socket.has_message = True
                 self._add_input(FirstFrame(socket.epoch))
+
             at_ns = self._now_ns()
             handover = socket.handover
-            is_old = socket.renewal is not None
-            if self._connection.accept_frame(socket.epoch, at_ns) and (
-                handover is None or is_old or handover.is_new(text, at_ns)
-            ):
-                self._pass_on(socket, text, at_ns)
-            if handover is not None and is_old and handover.add_old(text, at_ns):
+            is_old_socket = socket.renewal is not None
+            if self._connection.accept_frame(socket.epoch, at_ns):
+                is_new_message = handover is None or is_old_socket or handover.is_new(text, at_ns)
+                if is_new_message:
+                    self._pass_on(socket, text, at_ns)
+            if handover is not None and is_old_socket and handover.add_old(text, at_ns):
                 return Failure(Cause.NONE)
+
             # `receive` does not yield while frames are buffered, so a fast server would block the event loop.
-            burst += 1
-            if burst == 1:
-                burst_ns = at_ns
-            elif burst == BURST_MESSAGES or at_ns - burst_ns > BURST_NS:
+            burst_count += 1
+            if burst_count == 1:
+                burst_start_ns = at_ns
+            elif burst_count == BURST_MESSAGES or at_ns - burst_start_ns > BURST_NS:
                 await asyncio.sleep(0)
-                burst = 0
+                burst_count = 0
 
     async def _send(self, socket: LiveSocket, text: str) -> None:
         # A gateway that passes on its observations needs no subscription, and sends a tick every second. Its pongs
@@ -574,7 +604,9 @@ class HeliosSession:
             await asyncio.wait({opening})
             if not opening.cancelled() and opening.exception() is None:
                 socket = LiveSocket(0, opening.result(), self._now_ns())
+
         if socket is not None:
             if not socket.has_message:
-                await asyncio.sleep(max(0.0, MIN_SOCKET_AGE_S - (self._now_ns() - socket.opened_ns) / NS))
+                age_s = (self._now_ns() - socket.opened_ns) / NS
+                await asyncio.sleep(max(0.0, MIN_SOCKET_AGE_S - age_s))
             await socket.close()

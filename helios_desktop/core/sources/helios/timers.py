@@ -39,16 +39,16 @@ POLL_INTERVALS_S: Final = {
     RestCall.METRICS: 30.0,
     RestCall.UPTIME_HISTORY: 60.0,
 }
-"""Between two requests for the same resource: 0.6 requests per second in total. `MIN_INTERVAL_S` allows 0.9."""
+"""The time between two requests for a resource. That is 0.6 requests per second in all; `MIN_INTERVAL_S` allows 0.9."""
 MAX_HISTOGRAMS: Final = 4
 """Each is requested as often as the list of metrics, and more would leave too little of the rate limit."""
 MIN_INTERVAL_S: Final = 1.1
 """The time between any two requests. It is more than a second, because the gateway counts whole seconds."""
 FIRST_LIMIT_PAUSE_S: Final = 2.5
-"""After a response with status 429. Each further one doubles the pause, up to `MAX_LIMIT_PAUSE_S`."""
+"""The pause after a response with status 429. Each further one doubles it, up to `MAX_LIMIT_PAUSE_S`."""
 MAX_LIMIT_PAUSE_S: Final = 60.0
 REFUSED_PAUSE_S: Final = 600.0
-"""Before a resource is requested again that the gateway does not have, or does not allow."""
+"""The pause before a resource is requested again that the gateway does not have, or does not allow."""
 
 _UNAUTHORIZED: Final = 401
 _FORBIDDEN: Final = 403
@@ -87,7 +87,10 @@ class SocketLiveness:
 
     def on_open(self, now_ns: EpochNs) -> None:
         """Record that the socket opened at `now_ns`, and start the receive timeout."""
-        self.opened_ns = self._last_frame_ns = self._last_data_ns = self._last_activity_ns = now_ns
+        self.opened_ns = now_ns
+        self._last_frame_ns = now_ns
+        self._last_data_ns = now_ns
+        self._last_activity_ns = now_ns
 
     def on_activity(self, now_ns: EpochNs) -> None:
         """Detect that this machine has slept: set `resumed_ns` if the last call was at least `SUSPENDED_S` ago.
@@ -108,7 +111,8 @@ class SocketLiveness:
     def on_frame(self, now_ns: EpochNs) -> None:
         """Record that a frame arrived at `now_ns`, and restart the receive timeout."""
         self.on_activity(now_ns)
-        self._last_frame_ns = self._last_data_ns = now_ns
+        self._last_frame_ns = now_ns
+        self._last_data_ns = now_ns
         self._partial_bytes = 0
         self.is_slow = False
         if self.resumed_ns is not None and now_ns - self.resumed_ns >= _BUFFERED_NS:
@@ -251,7 +255,8 @@ class PollScheduler:
 
     def cancel(self) -> CancelRead | None:
         """Abandon the current request, and return the effect that cancels it; None if there is no request."""
-        read, self._current = self._current, None
+        read = self._current
+        self._current = None
         return None if read is None else CancelRead(read.number)
 
     def clear_auth_pauses(self) -> None:

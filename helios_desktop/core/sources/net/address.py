@@ -62,9 +62,13 @@ class Address:
     is_plain: bool = field(default=False, compare=False)
 
     def __post_init__(self) -> None:
-        if self.is_ssh:
-            is_valid = is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= MAX_PORT
-            if not is_valid or (self.path and not (self.path.startswith("/") and self.ssh_target[1])):
+        if not self.is_ssh:
+            return
+        if not (is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= MAX_PORT):
+            raise AddressError(_INVALID_SSH)
+        if self.path:
+            _host, target_port = self.ssh_target
+            if not (self.path.startswith("/") and target_port):
                 raise AddressError(_INVALID_SSH)
 
     @property
@@ -200,9 +204,14 @@ def is_ssh_host(host: str) -> bool:
 
 def _split_ssh_location(text: str) -> tuple[str, int]:
     match = _SSH_LOCATION.fullmatch(text)
-    if match is None or not is_ssh_host(match[1] or match[2] or "") or not 0 < int(match[3] or 1) <= MAX_PORT:
+    if match is None:
         raise AddressError(_INVALID_SSH)
-    return match[1] or match[2], int(match[3] or 0)
+
+    bracketed_host, plain_host, port = match.groups(default="")
+    host = bracketed_host or plain_host
+    if not is_ssh_host(host) or (port and not 0 < int(port) <= MAX_PORT):
+        raise AddressError(_INVALID_SSH)
+    return host, int(port or 0)
 
 
 def ssh_address(text: str, source: str = HELIOS_SOURCE) -> Address:

@@ -169,7 +169,7 @@ MESSAGES: Final = {
     ),
 }
 _UNKNOWN: Final = Texts("Connection failed", "")
-"""For a cause that only a missing plugin has."""
+"""The texts for a cause that only a missing plugin has."""
 _MEMBER_MESSAGES: Final[dict[Cause, Texts]] = {}
 """These messages replace the messages above for the members of a cluster."""
 _DIAGNOSED: Final = {

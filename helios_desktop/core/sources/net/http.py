@@ -166,12 +166,14 @@ class HttpClient:
         headers = response.headers
         # The API of a gateway only asks for tokens.
         has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
+        is_foreign = is_web_page(headers, body) or (has_own_login and not response.ok)
         failure = interception(
             response.status,
             headers.get(hdrs.LOCATION, ""),
             "" if address.is_encrypted else address.host,
-            is_foreign=is_web_page(headers, body) or (has_own_login and not response.ok),
+            is_foreign=is_foreign,
         )
+
         if failure is None and address.is_encrypted and "certificate" in page_title(body).lower():
             # nginx completes the handshake, and then refuses the request.
             has_own = bool(self._tls.cert_file)
@@ -179,6 +181,7 @@ class HttpClient:
             failure = Failure(Cause.TLS, status_text(response.status), diagnosis=diagnosis)
         if failure is None:
             return None
+
         proxy = self._reading_proxy()
         if proxy is not None and response.status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
             return proxy.refusal(response.status)

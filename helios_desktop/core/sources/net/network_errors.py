@@ -37,7 +37,9 @@ def failure_of_request(error: BaseException, address: Address, proxy: Proxy | No
     if isinstance(error, aiohttp.ClientHttpProxyError):
         return proxy.refusal(error.status)
     if isinstance(error, aiohttp.ClientConnectorError) and error.host == proxy.url.raw_host:
-        return proxy.failure(failure_of_error(error, Address("http", error.host, error.port or 80)).detail)
+        proxy_address = Address("http", error.host, error.port or 80)
+        return proxy.failure(failure_of_error(error, proxy_address).detail)
+
     failure = failure_of_error(error, address)
     return replace(failure, detail=failure.detail + through(proxy))
 
@@ -52,7 +54,7 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
     match error:
         case ssl.SSLError() | TrustError() if not isinstance(error, ssl.SSLEOFError):
             cause = Cause.TLS
-            (diagnosis, text) = _tls_problem(error)
+            diagnosis, text = _tls_problem(error)
         case aiohttp.ClientConnectorDNSError():
             cause = Cause.UNKNOWN_HOST
             text = error.strerror or "unknown host"
@@ -85,37 +87,44 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
             text = type(error).__name__
         case _:
             raise error
+
     diagnosis = diagnosis or _tunnel_doubt(cause, address)
     return Failure(cause, detail_of(f"{address.host_and_port}: {text}"), diagnosis=diagnosis)
 
 
 def _tunnel_doubt(cause: Cause, address: Address) -> Diagnosis:
-    """A tunnel refuses connections once it has ended, and closes them while its other end is down."""
+    """Return `LOCAL_PORT` if the failure may be that of a tunnel.
+
+    A tunnel refuses connections once it has ended, and closes them while its other end is down.
+    """
     may_be_tunnel = cause in {Cause.REFUSED, Cause.UNREACHABLE} and address.is_loopback and not address.is_socket
     return Diagnosis.LOCAL_PORT if may_be_tunnel else Diagnosis.NONE
 
 
 def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
     """Return the innermost `SSLError` in the chain of causes; None if there is none, or it only reports an EOF."""
-    found = None
+    innermost = None
     while error is not None:
-        found = error if isinstance(error, ssl.SSLError) else found
+        if isinstance(error, ssl.SSLError):
+            innermost = error
         error = error.__cause__
     # The end of a connection is not a failure of TLS, even if the server did not announce it.
-    return None if isinstance(found, ssl.SSLEOFError) else found
+    return None if isinstance(innermost, ssl.SSLEOFError) else innermost
 
 
 def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
     if isinstance(error, ssl.SSLEOFError):
         return Cause.UNREACHABLE, _CLOSED
-    text = system_reason(error) or str(error) or _CLOSED
     if isinstance(error, socket.gaierror):
         return Cause.UNKNOWN_HOST, error.strerror or "unknown host"
+
+    text = system_reason(error) or str(error) or _CLOSED
     if isinstance(error, ConnectionRefusedError) or error.errno == errno.ECONNREFUSED:
         return Cause.REFUSED, text
     if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
         return Cause.TIMEOUT, text
-    # If a name has several addresses and all fail, asyncio joins the messages and leaves out the error number.
+    # WORKAROUND(Python 3.11): if all addresses of a name fail, asyncio joins the messages and leaves out the error
+    # number. Remove this when the joined error keeps the number.
     if error.errno is None and f"[Errno {errno.ECONNREFUSED}]" in text:
         return Cause.REFUSED, "Connection refused"
     return Cause.UNREACHABLE, text
@@ -124,12 +133,16 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
 def _tls_problem(error: BaseException) -> tuple[Diagnosis, str]:
     if not isinstance(error, ssl.SSLError):
         return Diagnosis.NONE, str(error).removesuffix(".")
-    # Some errors of truststore have only a text, without the attributes that OpenSSL sets.
+
+    # WORKAROUND(truststore 0.10): some errors have only a text, without the attributes that OpenSSL sets.
+    # Remove the two `getattr` when all errors have them.
     text = str(error.args[-1]) if error.args else "closed during the handshake"
     if isinstance(error, ssl.SSLCertVerificationError):
         has_expired = verify_failure(error) is VerifyFailure.EXPIRED
         diagnosis = Diagnosis.SERVER_CERTIFICATE_EXPIRED if has_expired else Diagnosis.SERVER_CERTIFICATE_UNTRUSTED
         return diagnosis, f"certificate not trusted: {getattr(error, 'verify_message', text)}"
-    if (reason := getattr(error, "reason", None)) in _PLAIN_TEXT_ERRORS:
+
+    reason = getattr(error, "reason", None)
+    if reason in _PLAIN_TEXT_ERRORS:
         return NO_TLS
     return Diagnosis.NONE, f"TLS failed: {reason or text}"

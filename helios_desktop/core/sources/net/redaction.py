@@ -48,7 +48,8 @@ class Redactor:
         """These secrets are always redacted."""
         self._permanent = frozenset[str]().union(*map(_spellings, secrets))
         self._recent: dict[str, frozenset[str]] = {}
-        self._cookies = self._cookie_values = frozenset[str]()
+        self._cookies = frozenset[str]()
+        self._cookie_values = frozenset[str]()
         self._all = sorted(self._permanent, key=len, reverse=True)
 
     def remember(self, secret: str) -> None:

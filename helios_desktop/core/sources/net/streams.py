@@ -13,7 +13,7 @@ from typing import Any, Final
 
 from aiohappyeyeballs import start_connection
 
-from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.address import Address, Scheme
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
 from helios_desktop.core.sources.net.proxies import Proxy, proxy_of
@@ -132,8 +132,9 @@ async def _connect(
 
 
 def _tls_options(server_name: str) -> dict[str, Any]:
-    # If it is cancelled just as the handshake ends, asyncio keeps the socket until the server replies to its close, or
-    # for 30 s. It does not accept a timeout of 0.
+    # WORKAROUND(Python 3.11): if connecting is cancelled just as the handshake ends, asyncio keeps the socket until the
+    # server replies to its close, or for 30 s. It does not accept a timeout of 0.
+    # Remove the timeout when asyncio aborts such a connection.
     return {"server_hostname": server_name, "ssl_shutdown_timeout": sys.float_info.min}
 
 
@@ -141,15 +142,17 @@ async def _destination(address: Address) -> dict[str, Any]:
     """Return the arguments of `create_connection`: an IP address, or a socket that is connected to one of a name's."""
     if _IP_ADDRESS.fullmatch(address.host):
         return {"host": address.host, "port": address.port}
-    # As aiohttp does it. uvloop, on which the gateway runs, cannot try several addresses in parallel.
-    found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
-    return {"sock": await start_connection(found, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S)}
+    # WORKAROUND(uvloop 0.24): the gateway's loop cannot try several addresses in parallel, so this does it as aiohttp
+    # does. Remove it when uvloop's `create_connection` accepts `happy_eyeballs_delay`.
+    address_infos = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+    return {"sock": await start_connection(address_infos, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S)}
 
 
 async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
     """Return a stream that the proxy forwards, and what has arrived from the server. Raises `CallError`."""
     url = proxy.url
-    server = Address("https" if url.scheme == "https" else "http", url.raw_host or "", url.port or 0)
+    scheme: Scheme = "https" if url.scheme == "https" else "http"
+    server = Address(scheme, url.raw_host or "", url.port or 0)
     receiver = Receiver()
     try:
         target = address.host_and_port.encode("ascii" if address.host.isascii() else "idna")
@@ -157,11 +160,13 @@ async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) ->
     except CONNECT_ERRORS as error:
         raise CallError(proxy.failure(failure_of_error(error, server).detail)) from None
     on_failure.callback(transport.abort)
+
     lines = [b"CONNECT %s HTTP/1.1" % target, b"Host: " + target]
-    login = base64.b64encode(f"{url.user}:{url.password or ''}".encode())
     if url.user:
+        login = base64.b64encode(f"{url.user}:{url.password or ''}".encode())
         lines.append(b"Proxy-Authorization: Basic " + login)
     transport.write(b"\r\n".join(lines) + END_OF_HEADERS)
+
     await receiver.wait_for(END_OF_HEADERS)
     headers, has_end, receiver.received = receiver.received.partition(END_OF_HEADERS)
     status = STATUS_LINE.match(headers)

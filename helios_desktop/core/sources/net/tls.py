@@ -106,17 +106,21 @@ class Tls:
         except TrustError:
             raise
         except OSError as error:
-            # OpenSSL tries to seek in a pipe, and that harmless error then hides the real one.
+            # WORKAROUND(OpenSSL 3): it tries to seek in a pipe, and that harmless error then hides the real one.
+            # Remove the test for ESPIPE when an invalid pipe raises `SSLError`.
             if isinstance(error, ssl.SSLError) or error.errno == errno.ESPIPE:
                 raise TrustError(self._invalid(path)) from None
             # OpenSSL does not say which of the two files it cannot read.
-            path = self.key_file or path if path == self.cert_file and os.access(path, os.R_OK) else path
+            if self.key_file and path == self.cert_file and os.access(path, os.R_OK):
+                path = self.key_file
             reason = error.strerror or os.strerror(error.errno or 0)
             raise TrustError(f"Cannot read {path}: {reason}. Check the path and its permissions.") from None
         except ValueError:  # the file of saved clusters can contain a null character
             raise TrustError(f"Cannot read {path}: invalid file name. Check the path and its permissions.") from None
+
         # Go, and so etcdctl, accepts a CA without a key usage, and trusts an intermediate CA by itself.
-        context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.skips_verify:
             context.check_hostname = False
             context.verify_mode = ssl.CERT_NONE
@@ -137,7 +141,7 @@ class Tls:
 
 
 SYSTEM_TLS: Final = Tls()
-"""For servers that belong to no cluster, such as proxies and webhooks."""
+"""The settings for servers that belong to no cluster, such as proxies and webhooks."""
 
 
 @contextmanager

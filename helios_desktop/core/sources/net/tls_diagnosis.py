@@ -35,11 +35,11 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
         address: The server.
         tls: The settings of the failed attempt.
     """
-    inner = ssl_error_in(error)
+    ssl_error = ssl_error_in(error)
     problem = None
-    if inner is not None and (reason := verify_failure(inner)):
+    if ssl_error is not None and (reason := verify_failure(ssl_error)):
         problem = await _server_problem(reason, address, tls)
-    elif _is_rejection(inner, tls):
+    elif _is_rejection(ssl_error, tls):
         problem = _client_problem(tls)
     elif address.is_encrypted and _has_hung_up(error) and await _responds_in_plain_text(address):
         problem = NO_TLS
@@ -64,7 +64,8 @@ async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) ->
             if address.is_encrypted:
                 return await find_rejection(address, tls, protocol)
             try:
-                (await open_stream(address, Receiver(), _ANY_SERVER.context(), tls.name_of(address))).abort()
+                transport = await open_stream(address, Receiver(), _ANY_SERVER.context(), tls.name_of(address))
+                transport.abort()
             except ssl.SSLError as error:
                 if "ALERT" not in str(error):
                     return None
@@ -99,8 +100,10 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
         if not _is_rejection(error, tls):
             raise
         return _failure(address, *_client_problem(tls))
+
+    handshake_s = time.monotonic() - since_s
     try:
-        await wait_at_most(REJECTION_WITHIN_S + 2 * (time.monotonic() - since_s), receiver.wait_for())
+        await wait_at_most(REJECTION_WITHIN_S + 2 * handshake_s, receiver.wait_for())
     finally:
         transport.abort()
     return rejection(receiver.error, address, tls)
@@ -126,9 +129,13 @@ def _failure(address: Address, diagnosis: Diagnosis, text: str) -> Failure:
 
 def _is_rejection(error: BaseException | None, tls: Tls) -> bool:
     """Return whether the error is the server's alert about our certificate."""
-    text = str(error) if isinstance(error, ssl.SSLError) else ""
-    # Before TLS 1.3, there is no alert of its own for a missing certificate.
-    marks = ("CERTIFICATE", "UNKNOWN_CA", "DECRYPT_ERROR", *(() if tls.cert_file else ("HANDSHAKE_FAILURE",)))
+    if not isinstance(error, ssl.SSLError):
+        return False
+
+    marks = ["CERTIFICATE", "UNKNOWN_CA", "DECRYPT_ERROR"]
+    if not tls.cert_file:
+        marks.append("HANDSHAKE_FAILURE")  # before TLS 1.3, a missing certificate has no alert of its own
+    text = str(error)
     return "ALERT" in text and any(mark in text for mark in marks)
 
 
@@ -145,6 +152,7 @@ def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
     except TrustError as error:
         text = f"the renewed client certificate cannot be used: {error}".removesuffix(".")
         return Diagnosis.CLIENT_CERTIFICATE_UNUSABLE, text
+
     certificate = client_certificate(tls)
     path = tls.cert_file
     if certificate is None:
@@ -167,20 +175,24 @@ async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> 
     certificate = None
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S):
-            # It gets no client certificate, because it is not trusted.
+            # The server gets no client certificate, because it is not trusted.
             transport = await open_stream(address, Receiver(), _ANY_SERVER.context(), name)
         certificate = certificate_of(transport)
         transport.abort()
     if certificate is None:
         return None
+
     if reason is VerifyFailure.UNKNOWN_ISSUER:
-        trusted = tls.ca_file or "the system's certificates"
-        text = f"certificate not trusted: its issuer, {certificate.issuer}, is not in {trusted}"
+        trust_store = tls.ca_file or "the system's certificates"
+        text = f"certificate not trusted: its issuer, {certificate.issuer}, is not in {trust_store}"
         return Diagnosis.UNKNOWN_ISSUER, text
     if reason is VerifyFailure.WRONG_NAME:
-        hosts = ", ".join(certificate.hosts[:_MAX_HOSTS]) + (", …" if certificate.hosts[_MAX_HOSTS:] else "")
+        hosts = ", ".join(certificate.hosts[:_MAX_HOSTS])
+        if len(certificate.hosts) > _MAX_HOSTS:
+            hosts += ", …"
         text = f"certificate not trusted: it is not valid for {name}, but for {hosts or 'no host name'}"
         return Diagnosis.WRONG_SERVER_NAME, text
+
     # A date is wrong, which can also be in the certificate of a CA.
     if certificate.expires_s < time.time():
         text = f"the server's certificate has expired: it was valid until {_date(certificate.expires_s)}"
@@ -194,7 +206,10 @@ async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> 
 
 
 async def _responds_in_plain_text(address: Address) -> bool:
-    """A tunnel whose other end is down also closes the connection during the handshake, but never responds."""
+    """Return whether the port responds without TLS.
+
+    A tunnel whose other end is down also closes the connection during the handshake, but never responds.
+    """
     receiver = Receiver()
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S):

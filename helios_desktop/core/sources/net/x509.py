@@ -49,20 +49,22 @@ def read_der(content: bytes) -> X509 | None:
     from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415 - the same
 
     def name_of(name: x509.Name) -> str:
-        found = name.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
-        found = found or name.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)
-        return _short(found[-1].value if found else "") or "without a name"
+        attributes = name.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
+        attributes = attributes or name.get_attributes_for_oid(x509.NameOID.ORGANIZATION_NAME)
+        return _short(attributes[-1].value if attributes else "") or "without a name"
 
     try:
         # The library warns of each deviation from RFC 5280, and a server must not write to the terminal.
         with warnings.catch_warnings(action="ignore"):
             certificate = x509.load_der_x509_certificate(content)
-            subject, issuer = name_of(certificate.subject), name_of(certificate.issuer)
+            subject = name_of(certificate.subject)
+            issuer = name_of(certificate.issuer)
             extensions = {type(extension.value): extension.value for extension in certificate.extensions}
             valid_from = certificate.not_valid_before_utc
             expires = certificate.not_valid_after_utc
     except Exception:  # noqa: BLE001 - besides ValueError, it raises TypeError, KeyError and several classes of its own
         return None
+
     names = extensions.get(x509.SubjectAlternativeName, ())
     hosts = tuple(_short(name.value) for name in names if isinstance(name, x509.DNSName | x509.IPAddress))
     for_clients = {ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
