@@ -84,7 +84,8 @@ class Clock:
     def __init__(self, steady_ns: Callable[[], EpochNs], wall_ns: Callable[[], EpochNs]) -> None:
         self.steady_ns = steady_ns
         self.wall_ns = wall_ns
-        self.shift_ns = self.min_time_ns = 0
+        self.shift_ns = 0
+        self.min_time_ns = 0
 
     def now_ns(self) -> EpochNs:
         """Return the current time: the steady clock plus `shift_ns`."""

@@ -77,13 +77,12 @@ class ClusterCheck:
     def failures(self) -> dict[Address, CheckResult]:
         """The first failed step of each server that cannot be watched. Those that are only down come last."""
         working = self.working
-        first = {
-            address: next((result for result in results if result.outcome is Outcome.FAILED), None)
-            for address, results in self.results.items()
-            if address not in working
-        }
-        found = [(address, result) for address, result in first.items() if result is not None]
-        return dict(sorted(found, key=lambda item: (item[1].cause not in REFUSED_LOGINS, _is_down(item[1]))))
+        failures = []
+        for address, results in self.results.items():
+            failed_steps = [result for result in results if result.outcome is Outcome.FAILED]
+            if failed_steps and address not in working:
+                failures.append((address, failed_steps[0]))
+        return dict(sorted(failures, key=lambda item: (item[1].cause not in REFUSED_LOGINS, _is_down(item[1]))))
 
     @property
     def is_ready(self) -> bool:

@@ -50,7 +50,7 @@ METRICS_WITHIN_S: Final = 6.0
 REASON_WITHIN_S: Final = 10.0
 """The log is read after the second status that fails."""
 CONNECTED_WITHIN_S: Final = 60.0
-"""For the login, and for the WebSocket. A session gives up sooner, and says why."""
+"""How long to wait for the login, and for the WebSocket. A session gives up sooner, and says why."""
 PONG_WITHIN_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
 """Times are shown to the second, so a larger difference between the clocks is visible."""
@@ -75,6 +75,7 @@ async def prepare_steps(
         if endpoint.credentials.has_login:
             # A session would use the token first, and the password would not be tested.
             endpoint = replace(endpoint, credentials=replace(endpoint.credentials, token=""))
+
         session = WatchedSession(endpoint, now_ns, at_end)
         gateway = GatewayChecks(session, status_s, watch_s)
         member = MemberChecks(session, status_s)
@@ -92,6 +93,7 @@ async def prepare_steps(
             CheckStep.MEMBERS: member.try_members,
             CheckStep.METRICS: member.try_metrics,
         }
+
         source = LIVE_SOURCES[endpoint.address.source]
         if endpoint.address.is_ssh and isinstance(source, MemberSource):
             steps.update(await at_end.enter_async_context(source.ssh_check_steps(endpoint)))
@@ -115,6 +117,7 @@ async def try_address(address: Address) -> Verdict:
         return _failed(error.failure, address)
     except CONNECT_ERRORS as error:
         return _failed(failure_of_error(error, address), address)
+
     peer = transport.get_extra_info("peername")
     transport.abort()
     if address.is_socket:
@@ -138,6 +141,7 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
     tls = endpoint.tls
     if not address.is_encrypted:
         return skipped("Skipped: http:// is not encrypted.")
+
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             transport = await open_stream(address, asyncio.Protocol(), tls.context(), tls.name_of(address))
@@ -145,11 +149,13 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
         return _failed(error.failure, address)
     except TimeoutError:
         # The previous step has opened the port, unless there is a proxy.
-        cause = Cause.NO_RESPONSE if proxy_of(address) is None else Cause.TIMEOUT
-        detail = f"{address.host_and_port}: no TLS handshake in time{through(proxy_of(address))}"
+        proxy = proxy_of(address)
+        cause = Cause.NO_RESPONSE if proxy is None else Cause.TIMEOUT
+        detail = f"{address.host_and_port}: no TLS handshake in time{through(proxy)}"
         return _failed(Failure(cause, detail), address)
     except CONNECT_ERRORS as error:
         return _failed(await diagnose(error, address, tls), address)
+
     version = transport.get_extra_info("ssl_object").version()
     certificate = certificate_of(transport)
     transport.abort()
@@ -177,6 +183,7 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> Verdict
         failure = error.failure
     except CONNECT_ERRORS as error:
         failure = await diagnose(error, address, tls)
+
     if failure is not None:
         return _failed(failure, address)
     if not tls.cert_file:
@@ -242,13 +249,13 @@ class WatchedSession:
 
     def _on_observation(self, observation: Observation) -> None:
         self.state, events = fold(self.state, observation)
-        observer = self.observer
-        self.reached.add(observer.connection.phase)
+
+        connection = self.observer.connection
+        self.reached.add(connection.phase)
         # A session polls only if its WebSocket is blocked.
-        if self.failure is None and observer.connection.phase in {Phase.BACKOFF, Phase.REJECTED, Phase.POLLING}:
-            self.failure = Failure(
-                observer.connection.cause, observer.connection.detail, diagnosis=observer.connection.diagnosis
-            )
+        if self.failure is None and connection.phase in {Phase.BACKOFF, Phase.REJECTED, Phase.POLLING}:
+            self.failure = Failure(connection.cause, connection.detail, diagnosis=connection.diagnosis)
+
         if observation.kind is Kind.FRAME:
             for event in events:
                 match event.body:
@@ -280,17 +287,19 @@ class GatewayChecks:
         whether the gateway accepts the token. A supplied token that has expired is a warning.
         """
         session = self._session
-        credentials = self._session.endpoint.credentials
-        started = await session.start()
-        if isinstance(started, GatewaySession):
-            started.poll(frozenset({Status}))  # if none is pushed, the response shows why
+        source_session = await session.start()
+        if isinstance(source_session, GatewaySession):
+            source_session.poll(frozenset({Status}))  # if none is pushed, the response shows why
         if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, CONNECTED_WITHIN_S):
             return failed(session.failure or Failure(Cause.TIMEOUT))
+
+        credentials = session.endpoint.credentials
         if credentials.is_anonymous:
             return ok("No username or token given: connecting without a login.")
         if credentials.has_login:
             path = session.observer.connection.login_path
             return ok(f"Signed in at {path}." if path else "The server has no login: connecting without one.")
+
         expires_ns = session.observer.connection.token_expires_at_ns
         now_ns = session.now_ns()
         if expires_ns is None:
@@ -321,12 +330,15 @@ class GatewayChecks:
         observer = session.observer
         if session.has_pushed_status:
             return ok(_status_text(observer))
+
         if Phase.LIVE not in session.reached:
             cause = Cause.HUB_NOT_RUNNING
         elif observer.raft_disabled is not None:
             cause = Cause.RAFT_NOT_ENABLED
+        elif observer.report.status is None:
+            cause = Cause.NO_STATUS
         else:
-            cause = Cause.NO_STATUS if observer.report.status is None else Cause.STATUS_BY_REST
+            cause = Cause.STATUS_BY_REST
         return failed(session.failure or Failure(cause, session.last_error))
 
     async def try_protocol(self) -> Verdict:
@@ -345,13 +357,14 @@ class GatewayChecks:
             A verdict with the clock skew; a warning if the skew is unknown or above `MAX_CLOCK_SKEW_MS`.
         """
         await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_WITHIN_S)
-        observer = self._session.observer
-        if observer.traffic.rtt_ns is None:
+        traffic = self._session.observer.traffic
+        if traffic.rtt_ns is None:
             return note("Clock skew unknown: no reply to pings.")
-        round_trip = latency_text(observer.traffic.rtt_ns / 1e6)
-        if observer.traffic.clock_offset_ns is None:
+        round_trip = latency_text(traffic.rtt_ns / 1e6)
+        if traffic.clock_offset_ns is None:
             return note(f"Clock skew unknown, round trip {round_trip}.")
-        offset_ms = round(observer.traffic.clock_offset_ns / 1e6, 1)
+
+        offset_ms = round(traffic.clock_offset_ns / 1e6, 1)
         text = f"Clock skew {signed_text(latency_text, offset_ms)}, round trip {round_trip}."
         if abs(offset_ms) <= MAX_CLOCK_SKEW_MS:
             return ok(text)
@@ -362,13 +375,15 @@ class GatewayChecks:
         session = self._session
         if self._watch_s <= 0:
             return skipped("Skipped: messages are not counted.")
+
         await session.wait_for(lambda: session.failure, self._watch_s)
         counts = sorted(session.observer.traffic.counters.by_type.items())
-        text = f"Received: {', '.join(f'{detail_of(name)} {count}' for name, count in counts)}."
+        count_list = ", ".join(f"{detail_of(name)} {count}" for name, count in counts)
+        text = f"Received: {count_list}."
         if session.failure is None:
             return ok(text)
-        closed = failed(session.failure)
-        return note(f"{text} {closed.text}", closed.advice, closed.cause)
+        verdict = failed(session.failure)
+        return note(f"{text} {verdict.text}", verdict.advice, verdict.cause)
 
     async def _wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
         """Wait until a condition holds. Return False on timeout, or if the connection fails before."""
@@ -398,13 +413,15 @@ class MemberChecks:
             a warning if there are health problems.
         """
         session = self._session
-        address = self._session.endpoint.address
+        address = session.endpoint.address
         await session.start()
-        if not await session.wait_for(
+        has_result = await session.wait_for(
             lambda: session.observer.report.status or session.observer.report.timed_out or session.failure,
             self._status_s,
-        ):
+        )
+        if not has_result:
             return _failed(Failure(Cause.TIMEOUT), address)
+
         observer = session.observer
         report = observer.report
         # A member that cannot join its cluster listens, but sends no status. Over SSH, its log says why.
@@ -419,9 +436,10 @@ class MemberChecks:
             return Verdict(Outcome.FAILED, text, advice, Cause.TIMEOUT)
         if report.status is None:
             return _failed(session.failure or Failure(Cause.TIMEOUT), address)
+
         text = _status_text(observer)
-        health = fold(session.state, tick(session.state.now_ns))[0].health
-        problems = [finding.text for finding in health.findings if finding.level is not Health.HEALTHY]
+        state, _events = fold(session.state, tick(session.state.now_ns))
+        problems = [finding.text for finding in state.health.findings if finding.level is not Health.HEALTHY]
         return note(text, " ".join(problems)) if problems else ok(text)
 
     async def try_members(self) -> Verdict:
@@ -430,23 +448,31 @@ class MemberChecks:
         if report.members is None:
             text = f"{report.node} is a learner, and does not know the other members."
             return note(text, "Connect to a voting member.")
+
         members = sorted_names(self._session.state.members)
         text = f"The cluster has {plural(len(members), self._session.state.noun)}: {detail_of(', '.join(members))}."
-        return ok(f"{text} This check does not show whether the others are up." if len(members) > 1 else text)
+        if len(members) > 1:
+            text += " This check does not show whether the others are up."
+        return ok(text)
 
     async def try_metrics(self) -> Verdict:
         """Wait up to `METRICS_WITHIN_S` for the member's first metrics. If none arrive, the verdict is a warning."""
         session = self._session
         if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")
-        port = session.endpoint.metrics_port
-        where = f"on port {port}" if port else "on the usual ports"
-        lacks_session = session.observer.report.lacks_ssh_session
+
+        diagnosis = Diagnosis.NONE
+        if session.observer.report.lacks_ssh_session:
+            where = "over SSH"
+            diagnosis = Diagnosis.SSH_SESSION_LIMIT
+        elif session.endpoint.metrics_port:
+            where = f"on port {session.endpoint.metrics_port}"
+        else:
+            where = "on the usual ports"
         return note(
-            f"No metrics {'over SSH' if lacks_session else where}, so the disk, the "
-            "database's quota and the links between members are unknown.",
+            f"No metrics {where}, so the disk, the database's quota and the links between members are unknown.",
             adviser_of([session.observer]).missing_metrics(session.observer),
-            diagnosis=Diagnosis.SSH_SESSION_LIMIT if lacks_session else Diagnosis.NONE,
+            diagnosis=diagnosis,
         )
 
 
@@ -464,8 +490,15 @@ def _failed(failure: Failure, address: Address) -> Verdict:
 def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> Verdict:
     if certificate is None:
         return ok(f"{result}.")
+
     days = int(certificate.expires_s - now_ns / NS) // DAY_S
-    validity = f"valid for {age_text(days * DAY_S * NS) if days else 'less than a day'}" if days >= 0 else "expired"
+    if days < 0:
+        validity = "expired"
+    elif days == 0:
+        validity = "valid for less than a day"
+    else:
+        validity = f"valid for {age_text(days * DAY_S * NS)}"
+
     text = f"{result}: {certificate.subject}, issued by {certificate.issuer}, {validity}."
     if days < EXPIRES_DAYS:
         return note(text, "Renew the certificate before it expires.")

@@ -98,22 +98,25 @@ async def compare_data(
                 await sessions[node].read_data_hash(min(position.revision for position in third.values()), number)
             except CallError as error:
                 errors[node] = error.failure.detail
-        compared = comparisons(get_state()).get(number)
-        if compared is None or compared.is_confirmed or not (compared.incomparable or len(compared.groups) > 1):
+
+        comparison = comparisons(get_state()).get(number)
+        if comparison is None or comparison.is_confirmed or not (comparison.incomparable or len(comparison.groups) > 1):
             break
+
     reasons = dict.fromkeys(sorted_names(get_state().members), "not connected")
     reasons |= dict.fromkeys(sessions, "its response is not a hash") | errors
     repair_url = adviser_of(get_state().observers.values()).url(Procedure.REPAIR_DATA)
-    if compared is None:
+    if comparison is None:
         return ComparisonResult(None, reasons, tuple(differences.values()), repair_url)
-    why = "the revisions differ" if differences else "the history was compacted between its hash and the others"
-    reasons |= dict.fromkeys(compared.incomparable, why)
-    if not (compared.groups or compared.incomparable):
-        only = get_state().observers[compared.evidence.observation.observer].node or ""
-        reasons[only] = "no other member has sent a hash"
-    for node in chain.from_iterable(compared.groups):
+
+    reason = "the revisions differ" if differences else "the history was compacted between its hash and the others"
+    reasons |= dict.fromkeys(comparison.incomparable, reason)
+    if not (comparison.groups or comparison.incomparable):
+        only_node = get_state().observers[comparison.evidence.observation.observer].node or ""
+        reasons[only_node] = "no other member has sent a hash"
+    for node in chain.from_iterable(comparison.groups):
         reasons.pop(node, None)
-    return ComparisonResult(compared if compared.groups else None, reasons, tuple(differences.values()), repair_url)
+    return ComparisonResult(comparison if comparison.groups else None, reasons, tuple(differences.values()), repair_url)
 
 
 async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict[str, str]) -> dict[str, DataPosition]:
@@ -134,10 +137,12 @@ def _revision_differences(
 
     A member that only lags has not applied that. Each step has its own reading, because a status is not atomic.
     """
-    return {
-        node: f"The data differs: {node} has applied all entries that {other} had at revision {first[other].revision}, "
-        f"but its own revision is only {third[node].revision}."
-        for node, other in permutations(third, 2)
-        if 0 < first[other].applied_index <= first[other].commit_index <= second[node].applied_index
-        and third[node].revision < first[other].revision
-    }
+    differences = {}
+    for node, other in permutations(third, 2):
+        has_caught_up = 0 < first[other].applied_index <= first[other].commit_index <= second[node].applied_index
+        if has_caught_up and third[node].revision < first[other].revision:
+            differences[node] = (
+                f"The data differs: {node} has applied all entries that {other} had at revision "
+                f"{first[other].revision}, but its own revision is only {third[node].revision}."
+            )
+    return differences

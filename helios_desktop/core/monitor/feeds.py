@@ -124,17 +124,19 @@ class DirectFeed:
 
         Call it before each tick. A correction of `CLOCK_JUMP_NS` or more shifts all times, and begins a new run.
         """
-        clock = self._owner.clock
         owner = self._owner
+        clock = owner.clock
         now_ns = clock.now_ns()
         by_ns = clock.wall_ns() - now_ns  # sleep is no correction: the steady clock counts it too
         if abs(by_ns) < _CLOCK_NOISE_NS:
             return True
+
         self._flush()
         clock.shift_ns += by_ns
         if abs(by_ns) < CLOCK_JUMP_NS:
             clock.min_time_ns = owner.state.now_ns
             return True
+
         _log.warning("this machine's clock was set by %.1f s", by_ns / NS)
         clock.min_time_ns = 0
         owner.series.shift(by_ns / NS)
@@ -143,8 +145,9 @@ class DirectFeed:
         return True
 
     def _flush(self) -> None:
-        pending, self._pending = self._pending, []
-        self._owner.apply(*pending)
+        observations = self._pending
+        self._pending = []
+        self._owner.apply(*observations)
 
     def _flush_at_end_of_turn(self) -> None:
         try:
@@ -169,7 +172,7 @@ class RelayedFeed:
     def __init__(self, owner: FeedOwner) -> None:
         self.is_cut_off = False
         self._owner = owner
-        self._held: Checkpoint | None = None
+        self._held_checkpoint: Checkpoint | None = None
 
     def on_observation(self, observation: Observation) -> None:
         """Handle a local tick, or an observation of this monitor's own connection to the relaying gateway.
@@ -185,7 +188,11 @@ class RelayedFeed:
             owner.feed = DirectFeed(owner)
             owner.replace_projection(ClusterState(now_ns=observation.received_ns), SeriesStore(), owner.state.now_ns)
             owner.feed.on_observation(observation)
-        elif observation.kind is Kind.CONNECTION and (change := connection_change(observation)).phase not in RECEIVING:
+        elif observation.kind is Kind.CONNECTION:
+            change = connection_change(observation)
+            if change.phase in RECEIVING:
+                return
+
             self.is_cut_off = True
             if change.cause is Cause.REFUSED:
                 # This gateway is down. From a member's own address, it would mean that the member has stopped.
@@ -203,12 +210,13 @@ class RelayedFeed:
         owner = self._owner
         if isinstance(message, Checkpoint) and self.is_cut_off:
             # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
-            self._held = message
+            self._held_checkpoint = message
         elif isinstance(message, Checkpoint):
             _continue_from(message, owner)
-        elif message and self._held is not None:
-            held, self._held = self._held, None
-            _continue_from(held, owner)
+        elif message and self._held_checkpoint is not None:
+            checkpoint = self._held_checkpoint
+            self._held_checkpoint = None
+            _continue_from(checkpoint, owner)
             owner.feed.on_relayed(message)
         elif message and not self.is_cut_off:
             owner.apply(*message)
@@ -233,13 +241,16 @@ def _continue_from(checkpoint: Checkpoint, owner: FeedOwner) -> None:
     """Adopt the state of another process, with a new feed. An invalid one is logged, and changes nothing."""
     try:
         if checkpoint.fold == FOLD_VERSION:
-            state, series = restore_checked(checkpoint.state, FOLD_VERSION), restore_series((checkpoint.samples,))
+            state = restore_checked(checkpoint.state, FOLD_VERSION)
+            series = restore_series((checkpoint.samples,))
         else:
-            state, series = restore_foreign(checkpoint.state), SeriesStore()
+            state = restore_foreign(checkpoint.state)
+            series = SeriesStore()
             with suppress(SamplesError):  # if their format has changed, the graphs begin now
                 series = restore_series((checkpoint.samples,))
     except (CheckpointError, SamplesError) as error:
         _log.error("the recorder's checkpoint is invalid: %s", error)
         return
+
     owner.continue_from(state, series)
     owner.feed = RelayedFeed(owner)

@@ -130,6 +130,7 @@ class FirstConnection:
         """
         if self.is_established or self.failure is not None:
             return
+
         self._state = state
         for event in events:
             match event.body:
@@ -140,24 +141,26 @@ class FirstConnection:
         for observer in state.observers.values():
             if observer.name not in self._failures or self._failures[observer.name].is_outage:
                 self._check_gateway(observer)
-        self.is_established = any(
-            observer.report.status is not None or (not self._needs_status and observer.connection.phase in RECEIVING)
-            for observer in state.observers.values()
-        )
-        if not self.is_established and len(self._failures) >= self._gateways:
-            # In the order of the gateways, not in that of their failures.
-            failures = {name: self._failures[name] for name in state.observers if name in self._failures}
-            failure = _combined(failures, state.server)
-            if failure.is_outage:
-                # The log of a member is read a little later. What it proves is news; another error is not.
-                reasons = {
-                    condition.text for observer in state.observers.values() for condition in observer.report.conditions
-                }
-                if self.outage is None or not reasons <= self._outage_reasons:
-                    self.outage = failure
-                    self._outage_reasons = reasons
-            else:
-                self.failure = failure
+
+        observers = state.observers.values()
+        has_status = any(observer.report.status is not None for observer in observers)
+        is_receiving = any(observer.connection.phase in RECEIVING for observer in observers)
+        self.is_established = has_status or (is_receiving and not self._needs_status)
+        if self.is_established or len(self._failures) < self._gateways:
+            return
+
+        # The failures are listed in the order of the gateways, not in the order in which they happened.
+        failures = {name: self._failures[name] for name in state.observers if name in self._failures}
+        failure = _combined(failures, state.server)
+        if not failure.is_outage:
+            self.failure = failure
+            return
+
+        # The log of a member is read a little later. What it proves is news; another error is not.
+        reasons = {condition.text for observer in observers for condition in observer.report.conditions}
+        if self.outage is None or not reasons <= self._outage_reasons:
+            self.outage = failure
+            self._outage_reasons = reasons
 
     def timeout_failure(self) -> ConnectionFailure:
         """Return the failure to report if the caller's own deadline passes before `is_established` is set."""

@@ -109,8 +109,9 @@ class Fleet:
     def find(self, config: ClusterConfig) -> OpenCluster | None:
         """Return the open cluster whose `ClusterKey` matches `config`, or None. The demo never matches."""
         key = key_of(config)
-        same = (other for other in self._opened if other.demo is None and other.key.matches(key))
-        return min(same, key=lambda other: other.config.saved_id != config.saved_id, default=None)
+        matches = (other for other in self._opened if other.demo is None and other.key.matches(key))
+        # A match with the same saved ID wins over a match by address.
+        return min(matches, key=lambda other: other.config.saved_id != config.saved_id, default=None)
 
     async def open(self, config: ClusterConfig) -> OpenCluster:
         """Start watching a cluster in a background task, without waiting for a connection.
@@ -136,6 +137,7 @@ class Fleet:
                 self._cancel(opened)
                 opened.is_ready.clear()
                 self._start_watching(opened)
+
         await opened.is_ready.wait()
         return opened
 
@@ -146,6 +148,7 @@ class Fleet:
         if self._demo is None:
             self._demo = asyncio.get_running_loop().create_future()
             self._create_task(self._run_demo(self._demo, self._previous_tasks(None)), None)
+
         opened = await shielded(self._demo)
         await opened.is_ready.wait()
         return opened
@@ -154,6 +157,7 @@ class Fleet:
         """Stop watching a cluster. It is removed immediately; the method returns when its recording is written."""
         if opened not in self._opened:
             return
+
         task = self._cancel(opened)
         del self._opened[opened]
         if opened.demo is not None:
@@ -189,8 +193,8 @@ class Fleet:
         """Return the tasks that watched this cluster before, and still use its journal."""
         if key is None:
             return {task for task, other in self._tasks.items() if other is None}
-        same = (task for task, other in self._tasks.items() if other is not None and other.key.matches(key))
-        return {task for task in same if task.cancelling()}
+        cluster_tasks = (task for task, other in self._tasks.items() if other is not None and other.key.matches(key))
+        return {task for task in cluster_tasks if task.cancelling()}
 
     async def _run(self, opened: OpenCluster, previous: set[asyncio.Task[None]]) -> None:
         if previous:
@@ -264,15 +268,17 @@ def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
     wanted = replace(wanted, topics=present.topics)
     if wanted.saved_id:
         return wanted
-    added = tuple(address for address in wanted.addresses if address.place not in key_of(present).places)
-    if not added and wanted.credentials.is_anonymous and (present.saved_id or not present.credentials.is_anonymous):
+
+    present_places = key_of(present).places
+    new_addresses = tuple(address for address in wanted.addresses if address.place not in present_places)
+    adds_nothing = not new_addresses and wanted.credentials.is_anonymous
+    if adds_nothing and (present.saved_id or not present.credentials.is_anonymous):
         return present
+
     # A new address never gets the present login.
-    return (
-        replace(present, addresses=present.addresses + added, credentials=wanted.credentials)
-        if present.saved_id
-        else wanted
-    )
+    if present.saved_id:
+        return replace(present, addresses=present.addresses + new_addresses, credentials=wanted.credentials)
+    return wanted
 
 
 def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
@@ -280,6 +286,6 @@ def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
     present = replace(opened.config, login_path=config.login_path)  # that may have been learnt since
     if present.addresses == config.addresses or opened.monitor is None:
         return present == config
-    return replace(present, name=config.name, addresses=config.addresses) == config and opened.monitor.add_gateways(
-        config
-    )
+    if replace(present, name=config.name, addresses=config.addresses) != config:
+        return False
+    return opened.monitor.add_gateways(config)

@@ -70,7 +70,7 @@ def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
 
 def _owner(saved_id: str) -> str:
     # Until 0.4.0, only the name of the file said to which saved cluster it belongs.
-    return saved_id and journal_path(_SAVED + saved_id).stem
+    return journal_path(_SAVED + saved_id).stem if saved_id else ""
 
 
 @dataclass(frozen=True)
@@ -101,20 +101,29 @@ def list_histories(folder: Path) -> list[History]:
 
 
 def _read_history(path: Path) -> History | None:
-    stored: Mapping[str, object]  # SQLite does not enforce the type of a column
+    meta: Mapping[str, object]  # SQLite does not enforce the type of a column
+    error = ""
     try:
         with opened(path) as reader:
-            stored, span_ns, error = reader.meta(), reader.span_ns() or (0, 0), ""
+            meta = reader.meta()
+            span_ns = reader.span_ns() or (0, 0)
     except RecordingError as failure:
+        error = str(failure)
         try:
-            stored, span_ns, error = salvage_meta(path), (0, path.stat().st_mtime_ns), str(failure)
+            meta = salvage_meta(path)
+            span_ns = (0, path.stat().st_mtime_ns)
         except OSError:
             return None  # it was just deleted
-    about = {key: value for key, value in stored.items() if isinstance(value, str)}
-    owner = about.get(OWNER) or (_ADDED_TO_NAME.sub("", path.stem) if path.stem.startswith(_SAVED) else "")
+
+    about = {key: value for key, value in meta.items() if isinstance(value, str)}
+    owner = about.get(OWNER, "")
+    if not owner and path.stem.startswith(_SAVED):
+        owner = _ADDED_TO_NAME.sub("", path.stem)
+
     places = parse_key(about.get("sources", "").split()).places
     # A recorder's journal has no places, and in 0.5.0 they included all earlier addresses.
-    places = places.intersection(about[PLACES].splitlines()) if PLACES in about else places
+    if PLACES in about:
+        places = places.intersection(about[PLACES].splitlines())
     return History(path, ClusterKey(owner, places), about, *span_ns, error)
 
 
@@ -136,12 +145,13 @@ def choose_history(key: ClusterKey, default: Path) -> History:
             is added to the name.
     """
     histories = list_histories(default.parent)
-    if (found := find_history(histories, key)) is not None:
-        return found
+    if (own_history := find_history(histories, key)) is not None:
+        return own_history
+
     # If a file says nothing about its cluster any more, its name does. The writer sets it aside, and tells the user.
-    taken = {history.path for history in histories if any(history.key) or not history.error}
+    taken_paths = {history.path for history in histories if any(history.key) or not history.error}
     paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
-    return History(next(path for path in paths if path not in taken), key, {})
+    return History(next(path for path in paths if path not in taken_paths), key, {})
 
 
 def read_last_seen(path: Path) -> LastSeen | None:
@@ -171,6 +181,7 @@ def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
                 spans += without_sleep(chunks, reader.wake_times())
         elif abs(now_ns - history.last_ns) < age_s * NS:
             return
+
     limit_ns = min(estimate_now(_without_overlaps(spans), now_ns)) - age_s * NS
     if spans:
         for history in histories:

@@ -78,19 +78,21 @@ class KnownMembers:
 
     def update(self, state: ClusterState) -> None:
         """Remember the members that respond, and forget those that were removed, or belong to another cluster."""
-        present = {
-            observer.name: Identity(observer.report.cluster_id, state.members[observer.node].member_id)
-            for observer in state.observers.values()
-            if observer.node is not None and observer.node in state.members and not observer.freshness.is_stale
-            if observer.report.cluster_id
-        }
+        present = {}
+        for observer in state.observers.values():
+            if observer.freshness.is_stale or not observer.report.cluster_id:
+                continue
+            if observer.node is not None and observer.node in state.members:
+                present[observer.name] = Identity(observer.report.cluster_id, state.members[observer.node].member_id)
         if not present:
             return
+
         cluster_id = next(iter(present.values())).cluster_id
         silent = {Identity(cluster_id, member.member_id) for member in state.members.values()} - set(present.values())
         members = {name: identity for name, identity in self._members.items() if identity in silent} | present
         for address in self._config.addresses:
             members.pop(address.name, None)
+
         if members != self._members:
             self._members = members
             self._has_changed.set()

@@ -16,19 +16,20 @@ def remember_login_path(monitor: Monitor, saved_clusters: SavedClusters) -> None
     Call this once per monitor. Nothing is saved if the cluster is not in `saved_clusters`, or while its
     gateways have different paths. A failure to write the file is ignored.
     """
-    saved_id, known = monitor.config.saved_id, monitor.config.login_path
+    saved_id = monitor.config.saved_id
+    last_path = monitor.config.login_path
 
     def save_new_path(observation: Observation, _events: tuple[Event, ...]) -> None:
-        nonlocal known
+        nonlocal last_path
         if observation.kind is not Kind.CONNECTION:
             return
         paths = {observer.connection.login_path for observer in monitor.state.observers.values()} - {""}
-        if len(paths) == 1 and known not in paths:
-            (known,) = paths
+        if len(paths) == 1 and last_path not in paths:
+            (last_path,) = paths
             with contextlib.suppress(SavedClusterError):
                 saved_cluster = saved_clusters.by_id(saved_id)
-                if saved_cluster is not None and saved_cluster.login_path != known:
-                    saved_clusters.save(structs.replace(saved_cluster, login_path=known))
+                if saved_cluster is not None and saved_cluster.login_path != last_path:
+                    saved_clusters.save(structs.replace(saved_cluster, login_path=last_path))
 
     if saved_id:
         monitor.listen(save_new_path)

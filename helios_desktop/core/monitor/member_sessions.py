@@ -5,7 +5,7 @@ import dataclasses
 import logging
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 from msgspec.structs import replace
 
@@ -64,6 +64,14 @@ class SessionOwner(Protocol):
         """Whether the monitor gets its observations from another process that watches the cluster."""
 
 
+class _Target(NamedTuple):
+    """What a session was opened with."""
+
+    address: Address
+    node: str | None
+    credentials: Credentials
+
+
 class MemberSessions:
     """Starts, replaces and stops the sessions of one monitor.
 
@@ -98,12 +106,17 @@ class MemberSessions:
         self._refused = refused
         self._on_observation = on_observation
         self._on_relayed = on_relayed
+
+        # The running sessions, by name
         self._group: asyncio.TaskGroup | None = None
         self.by_name: dict[str, SourceSession] = {}
+        self._targets: dict[str, _Target] = {}
         self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
-        """By session: the first exception that one of its observations raises, or None if it has sent too much."""
+        """The first exception that an observation of a session raises, or None if the session has sent too much."""
         self._allowances: dict[str, Allowance] = {}
-        """By session: how many bytes it can add to the journal."""
+        """How many bytes each session can add to the journal."""
+
+        # Members that the user has not named
         self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
         self._has_too_many_members = False
         self._tries = Allowance(TRIES_PER_MINUTE)
@@ -112,11 +125,11 @@ class MemberSessions:
         self._may_recall = True
         self._recalled: dict[str, Identity] = {}
         """The sessions with members that were found before this start, until a member list confirms them."""
-        self._opened: dict[str, tuple[Address, str | None, Credentials]] = {}
-        """By session: its address, node and credentials."""
+
+        # Rejected sessions
         self._retries = Retries(has_user=not owner.config.is_unattended)
-        self._reading: asyncio.Task[None] | None = None
-        self._next_reading_ns = 0
+        self._credentials_task: asyncio.Task[None] | None = None
+        self._credentials_due_ns = 0
 
     @property
     def gateways(self) -> dict[str, GatewaySession]:
@@ -140,6 +153,8 @@ class MemberSessions:
     def start_no_more(self) -> None:
         """Prevent new sessions; running sessions continue. Call this before their task group exits."""
         self._group = None
+
+    # Retries
 
     def reconnect_to(self, node: str) -> None:
         """End the backoff of each session with this node. Call it when another node reports that it is back."""
@@ -168,13 +183,16 @@ class MemberSessions:
         now_ns = self._steady_ns()
         if self._group is None:
             return
+
         for name in self._retries.take_due(now_ns):
             if name in self.by_name:
-                self._refused.allow_unconfirmed(self._opened[name][2])
+                self._refused.allow_unconfirmed(self._targets[name].credentials)
                 self.by_name[name].reconnect_now()
-        if self._retries.waiting and now_ns >= self._next_reading_ns and (not self._reading or self._reading.done()):
-            self._next_reading_ns = now_ns + READ_CREDENTIALS_NS
-            self._reading = self._group.create_task(self._use_new_credentials(), name="credentials")
+
+        is_reading = self._credentials_task is not None and not self._credentials_task.done()
+        if self._retries.waiting and now_ns >= self._credentials_due_ns and not is_reading:
+            self._credentials_due_ns = now_ns + READ_CREDENTIALS_NS
+            self._credentials_task = self._group.create_task(self._use_new_credentials(), name="credentials")
 
     async def _use_new_credentials(self) -> None:
         """Read the credentials again, and replace the rejected sessions that have other ones."""
@@ -182,14 +200,17 @@ class MemberSessions:
         credentials = None if read is None else await read()
         if credentials is None or self._group is None:
             return
+
         self._owner.config = dataclasses.replace(self._owner.config, credentials=credentials)
         for name in sorted(self._retries.waiting.keys() & self.by_name.keys()):
-            address, node, used = self._opened[name]
-            if used != credentials:
+            target = self._targets[name]
+            if target.credentials != credentials:
                 _log.warning("%s: connecting with the new credentials", name)
                 self._refused.allow(credentials)
                 self.by_name.pop(name).stop()
-                self._start_session(self._group, name, address, node)
+                self._start_session(self._group, name, target.address, target.node)
+
+    # Starting and ending one session
 
     def fail(self, observation: Observation, error: Exception) -> bool:
         """Restart the session that made `observation`, because applying the observation raised `error`.
@@ -197,10 +218,12 @@ class MemberSessions:
         Returns:
             False if the observation was relayed or belongs to no session. The caller must then handle the error.
         """
-        end = None if self._owner.is_relayed else self._session_ends.get(observation.observer)
-        if end is not None and not end.done():
+        end = self._session_ends.get(observation.observer)
+        if end is None or self._owner.is_relayed:
+            return False
+        if not end.done():
             end.set_result(error)
-        return end is not None
+        return True
 
     def spend(self, applied: Sequence[RecordedObservation]) -> None:
         """Charge the journal bytes of newly applied observations to their sessions. Call it after each batch.
@@ -208,6 +231,7 @@ class MemberSessions:
         A session that exceeds its `Allowance` of bytes per minute is ended.
         """
         now_ns = self._steady_ns()
+        # A relayed monitor has only one session, which is charged for all observers.
         relay = next(iter(self.by_name), None) if self._owner.is_relayed else None
         for observer, size in journal_bytes(applied).items():
             name = relay or observer
@@ -217,7 +241,8 @@ class MemberSessions:
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
         """Run a session. If it raises an exception or sends too much, a new one replaces it after a pause."""
-        session = self.by_name[name] = self._open_session(name, address, node)
+        session = self._open_session(name, address, node)
+        self.by_name[name] = session
 
         async def run() -> None:
             while self.by_name.get(name) is session:  # otherwise its member was removed
@@ -226,18 +251,16 @@ class MemberSessions:
                 await run_until_first_end(session.run(), _raise_result(end))
                 if end.cancelled() or not end.done():
                     return
+
                 _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
-                detail = f"{size_text(allowance.per_minute)} per minute"
-                retry_at_ns = self._steady_ns() + round(allowance.pause_s * NS)
-                replace_session(
-                    ConnectionChange(
-                        phase=Phase.BACKOFF,
-                        cause=Cause.TOO_MUCH_DATA,
-                        detail=detail,
-                        attempt=1,
-                        retry_at_ns=retry_at_ns,
-                    )
+                backoff = ConnectionChange(
+                    phase=Phase.BACKOFF,
+                    cause=Cause.TOO_MUCH_DATA,
+                    detail=f"{size_text(allowance.per_minute)} per minute",
+                    attempt=1,
+                    retry_at_ns=self._steady_ns() + round(allowance.pause_s * NS),
                 )
+                replace_session(backoff)
                 await asyncio.sleep(allowance.pause_s)
 
         def on_failure(error: Exception, pause_s: float) -> None:
@@ -247,19 +270,26 @@ class MemberSessions:
             nonlocal session
             if self.by_name.get(name) is not session:
                 return
-            # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
-            session = self.by_name[name] = self._open_session(name, address, node)
-            before, now_ns = self._owner.state.observers.get(name) or ObserverState(name), self._steady_ns()
+
+            # The session is replaced before the pause, so that the new one gets what the user asks for meanwhile.
+            session = self._open_session(name, address, node)
+            self.by_name[name] = session
+
+            observer = self._owner.state.observers.get(name) or ObserverState(name)
             change = replace(change, source=address.source)
-            self._on_observation(connection_observation(name, before.connection.epoch, now_ns, change))
+            self._on_observation(connection_observation(name, observer.connection.epoch, self._steady_ns(), change))
 
         group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
 
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
+        config = self._owner.config
+        source = LIVE_SOURCES[address.source]
         self._session_ends[name] = asyncio.get_running_loop().create_future()
-        self._allowances[name] = Allowance(LIVE_SOURCES[address.source].max_bytes_per_minute)
-        self._opened[name] = address, node, self._owner.config.credentials
-        before = self._owner.state.observers.get(name)
+        self._allowances[name] = Allowance(source.max_bytes_per_minute)
+        self._targets[name] = _Target(address, node, config.credentials)
+
+        observer = self._owner.state.observers.get(name)
+        can_be_relayed = len(config.addresses) == 1 and node is None
         options = SessionOptions(
             name,
             on_observation=self._on_observation,
@@ -268,26 +298,28 @@ class MemberSessions:
             phase_ns=self._phase_ns,
             pace=self._owner.pace,
             node=node,
-            topics=self._owner.config.topics,
-            epoch=0 if before is None else before.connection.epoch,
+            topics=config.topics,
+            epoch=0 if observer is None else observer.connection.epoch,
             refused=self._refused,
-            cluster=self._owner.config.saved_id or self._owner.config.address.name,
+            cluster=config.saved_id or config.address.name,
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
             may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
-            relay_protocols=OFFERED_PROTOCOLS if len(self._owner.config.addresses) == 1 and node is None else (),
+            relay_protocols=OFFERED_PROTOCOLS if can_be_relayed else (),
             on_relayed=self._on_relayed,
         )
-        return LIVE_SOURCES[address.source].open_session(self._owner.config.endpoint(address), options)
+        return source.open_session(config.endpoint(address), options)
 
     def stop(self, name: str) -> None:
         """Stop and remove the session with this observer name. Raises `KeyError` if it is not in `by_name`."""
         self.by_name.pop(name).stop()
-        for by_session in (self._discovered, self._session_ends, self._allowances, self._opened):
+        for by_session in (self._discovered, self._session_ends, self._allowances, self._targets):
             by_session.pop(name, None)
 
+    # Following the member list
+
     def _may_start_session(self, name: str) -> bool:
-        """Count a session that a member list asks for. One that is refused is asked for again later."""
+        """Return whether the limits allow a session for a listed member, and count it. A refusal is not final."""
         if len(self.by_name) >= len(self._owner.config.addresses) + MAX_FOUND_SESSIONS:
             if not self._has_too_many_members:
                 _log.warning("only %d members are connected to without being named", MAX_FOUND_SESSIONS)
@@ -316,43 +348,49 @@ class MemberSessions:
         members = self._owner.state.nodes.keys()
         if not members or self._group is None or not self._follows_members:
             return
+
         # A session without `?node=` stays, and observes the gateway's default node.
-        named = {address.name for address in self._owner.config.addresses}
-        observed = {observer.node for name, observer in self._owner.state.observers.items() if name in named}
-        for member in sorted(members - self.by_name.keys() - observed):
+        configured_names = {address.name for address in self._owner.config.addresses}
+        observers = self._owner.state.observers
+        default_nodes = {observer.node for name, observer in observers.items() if name in configured_names}
+        for member in sorted(members - self.by_name.keys() - default_nodes):
             if self._may_start_session(member):
                 self._start_session(self._group, member, self._owner.config.address, member)
-        for removed in self.by_name.keys() - members - named:
-            self.stop(removed)
+
+        for removed_member in self.by_name.keys() - members - configured_names:
+            self.stop(removed_member)
 
     def _watch_members(self, members: Mapping[str, Address]) -> None:
         """Open a session for each new member that a source has found, and stop those of removed members."""
         if self._group is None:
             return
         self._end_recall()
-        observers = self._owner.state.observers
-        nodes = {
-            name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self.by_name
-        }
+
+        nodes = {name: self._node_of(name) for name in self.by_name}
         for name, node in nodes.items():
             if node and (node not in self._owner.state.members or self._has_moved(name, members.get(node))):
                 self.stop(name)
-        watched = {node for name, node in nodes.items() if name in self.by_name}
-        for node in sorted((members.keys() & self._owner.state.members.keys()) - watched):
+
+        watched_nodes = {node for name, node in nodes.items() if name in self.by_name}
+        for node in sorted((members.keys() & self._owner.state.members.keys()) - watched_nodes):
             address = members[node]
             if address.name not in self.by_name and self._may_start_session(address.name):
                 self._discovered[address.name] = node
                 self._start_session(self._group, address.name, address, node)
 
+    def _node_of(self, name: str) -> str | None:
+        """Return the member for which a session was opened, or else the member that has responded to it."""
+        if node := self._discovered.get(name):
+            return node
+        observer = self._owner.state.observers.get(name)
+        return None if observer is None else observer.node
+
     def _has_moved(self, name: str, address: Address | None) -> bool:
         """Return whether a discovered address does not lead to its member, and a list has one that was never tried."""
         observer = self._owner.state.observers.get(name)
-        if (
-            address is None
-            or observer is None
-            or name not in self._discovered
-            or address.name in self._owner.state.observers
-        ):
+        if observer is None or name not in self._discovered:
+            return False
+        if address is None or address.name in self._owner.state.observers:
             return False
         return observer.is_down or observer.node not in {None, self._discovered[name]}
 
@@ -367,12 +405,11 @@ class MemberSessions:
         """
         if any(observation.kind is Kind.TICK for observation in observations):
             known.update(self._owner.state)
+        if not self._may_recall or self._group is None:
+            return
+
         observers = (self._owner.state.observers.get(address.name) for address in self._owner.config.addresses)
-        if (
-            self._may_recall
-            and self._group is not None
-            and all(observer is not None and observer.is_down for observer in observers)
-        ):
+        if all(observer is not None and observer.is_down for observer in observers):
             self._may_recall = False
             for address, identity in known.addresses().items():
                 if address.name not in self.by_name:
@@ -384,11 +421,15 @@ class MemberSessions:
         self._may_recall = False
         for name in tuple(self._recalled):
             observer = self._owner.state.observers.get(name)
-            has_failed = observer is not None and observer.connection.phase in {Phase.BACKOFF, Phase.REJECTED}
-            if has_failed or (observer is not None and not observer.freshness.is_stale):
+            if observer is None:
+                continue
+            has_failed = observer.connection.phase in {Phase.BACKOFF, Phase.REJECTED}
+            if has_failed or not observer.freshness.is_stale:
                 del self._recalled[name]
             if has_failed and name in self.by_name:
                 self.stop(name)
+
+    # Polling
 
     def poll(self, now_ns: int) -> None:
         """Set each gateway session's polling to `messages_to_poll`. Call it with `Monitor.now_ns` at each tick."""

@@ -67,13 +67,13 @@ _SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 _PAST_SLICE: Final = 24
-"""So many observations of the past take about as long as the window shows one picture."""
+"""How many observations of the past are applied at once. They take about as long as one frame of the window."""
 HISTORY_NS: Final = 86_400 * NS
 """How far back to fetch what a gateway has recorded."""
 RECENT_NS: Final = 900 * NS
 """How far the graphs go back for a gateway's new client; older values are in the history."""
 _RECENT_EVENTS: Final = 2_000
-"""Enough for a later message to complete an earlier event."""
+"""How many events are kept with `keeps_recent_only`: enough for a later message to complete an earlier event."""
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
@@ -130,16 +130,21 @@ class Monitor:
         self.pace = Pace(config.slowdown, rng.random())
         self.clock = Clock(now_ns, wall_ns or now_ns)
         self.feed: Feed = DirectFeed(self)
-        events = _RECENT_EVENTS if config.keeps_recent_only else DEFAULT_CAPACITY
-        self._projection = (
-            blank_projection(now_ns() if config.past is None else config.past.since_ns, max_events=events)
-            if appender is None
-            else blank_projection(appender.started_ns, appender.first_event, events)
-        )
-        self._journal = None if appender is None else ProjectionWriter(appender, self._projection)
+
+        max_events = _RECENT_EVENTS if config.keeps_recent_only else DEFAULT_CAPACITY
+        self._journal: ProjectionWriter | None = None
+        if appender is None:
+            started_ns = now_ns() if config.past is None else config.past.since_ns
+            self._projection = blank_projection(started_ns, max_events=max_events)
+        else:
+            self._projection = blank_projection(appender.started_ns, appender.first_event, max_events)
+            self._journal = ProjectionWriter(appender, self._projection)
+
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS)
-        self._known = KnownMembers(config, folder) if folder is not None and _connects_to_members(config) else None
+        self._known_members: KnownMembers | None = None
+        if folder is not None and _connects_to_members(config):
+            self._known_members = KnownMembers(config, folder)
         self._sessions = MemberSessions(
             self,
             steady_ns=now_ns,
@@ -149,17 +154,20 @@ class Monitor:
             on_observation=self._on_observation,
             on_relayed=self._on_relayed,
         )
+        self._past_observers: set[str] = set()
+        """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
+
         self._group: asyncio.TaskGroup | None = None
-        self._failing: asyncio.Task[None] | None = None
+        self._failure_task: asyncio.Task[None] | None = None
+
         self._history_fetcher = fetch_history
-        self._fetching: asyncio.Task[None] | None = None
+        self._history_task: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
         """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
+
         self._listeners: list[Listener] = []
         self._jump_listeners: list[Callable[[], None]] = []
         self._topic_listeners: list[Callable[[], None]] = []
-        self._continued: set[str] = set()
-        """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
 
     def now_ns(self) -> EpochNs:
         """Return the current time. Corrections of the system's clock apply from the next tick."""
@@ -196,7 +204,7 @@ class Monitor:
 
         If so, the addresses have worked before, and a failed connection suggests an outage instead of a typo.
         """
-        return self._known is not None and bool(self._known.addresses())
+        return self._known_members is not None and bool(self._known_members.addresses())
 
     def checkpoint(self) -> Checkpoint:
         """Encode the current state and all samples in memory as a checkpoint. Nothing is written to the journal."""
@@ -210,10 +218,10 @@ class Monitor:
         """
         past = () if self.config.past is None else self.config.past.observations
         while observations := list(islice(past, _PAST_SLICE)):
-            applied = self._fold(observations)
+            batch = self._fold(observations)
             if self._journal is not None:
-                self._journal.record(applied)
-            self._continued = set(self.state.observers)
+                self._journal.record(batch)
+            self._past_observers = set(self.state.observers)
             await asyncio.sleep(0)
 
     async def run(self) -> None:
@@ -225,6 +233,7 @@ class Monitor:
         await self.run_past()
         if self.config.throttle is not None:
             await self.config.throttle.wait_for_start()
+
         async with asyncio.TaskGroup() as group:
             self._group = group
             # The past can be from another machine, whose clock may be ahead.
@@ -232,10 +241,11 @@ class Monitor:
             try:
                 if self._last_seen is not None:
                     self.apply(first_tick(self.now_ns(), self._last_seen))
-                if self._known is not None:
-                    group.create_task(self._known.keep_saved(), name="known members")
+                if self._known_members is not None:
+                    group.create_task(self._known_members.keep_saved(), name="known members")
                 if not self.feed.is_cut_off:
                     self._sessions.start(group)
+
                 while True:
                     await asyncio.sleep(_until_tick_s(self.clock.steady_ns() - self._phase_ns))
                     self._sessions.retry_missing()
@@ -252,7 +262,8 @@ class Monitor:
                 self._sessions.start_no_more()
 
     def _follow_throttle(self) -> None:
-        if (throttle := self.config.throttle) is None:
+        throttle = self.config.throttle
+        if throttle is None:
             return
         # Unknown health is no trouble: overload itself causes it, and more polls would add to that.
         self.pace.follow(throttle.level, self.clock.steady_ns(), is_calm=not self.state.open_incidents)
@@ -303,13 +314,13 @@ class Monitor:
             False if nothing was changed, and a new monitor is needed: `config` lacks a current address, or this monitor
             is not running, is relayed, or does not have exactly one session per address.
         """
-        is_one_each = self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
-        if (
-            self._group is None
-            or self.is_relayed
-            or not (is_one_each and {*self.config.addresses} <= {*config.addresses})
-        ):
+        if self._group is None or self.is_relayed:
             return False
+        has_session_per_address = self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
+        keeps_all_addresses = set(self.config.addresses) <= set(config.addresses)
+        if not (has_session_per_address and keeps_all_addresses):
+            return False
+
         self.config = dataclasses.replace(self.config, name=config.name, addresses=config.addresses)
         self._sessions.start(self._group)
         return True
@@ -335,12 +346,12 @@ class Monitor:
         Each member reads its whole database, which can take minutes, and does so again to confirm a difference.
         A failed request raises nothing: its member is listed in `not_compared`. Check `can_compare_data` first.
         """
-        sessions = {
-            node: session
-            for node, observer in sorted(observers_by_node(self.state.observers.values()).items())
-            if node in self.state.members
-            and isinstance(session := self._sessions.by_name.get(observer.name), ComparingSession)
-        }
+        sessions = {}
+        observers = observers_by_node(self.state.observers.values())
+        for node, observer in sorted(observers.items()):
+            session = self._sessions.by_name.get(observer.name)
+            if node in self.state.members and isinstance(session, ComparingSession):
+                sessions[node] = session
         return await compare_data(sessions, lambda: self.state)
 
     # Observations
@@ -349,9 +360,9 @@ class Monitor:
         """Give an observation of this process, with its time by the steady clock, to the feed."""
         if observation.kind is Kind.CONNECTION:
             observation = self._sessions.on_connection(observation)
-            if observation.observer in self._continued and connection_change(observation).phase in _CONNECTING:
+            if observation.observer in self._past_observers and connection_change(observation).phase in _CONNECTING:
                 return
-            self._continued.discard(observation.observer)
+            self._past_observers.discard(observation.observer)
         self.feed.on_observation(self.clock.convert(observation))
 
     def _on_relayed(self, text: str) -> None:
@@ -380,18 +391,19 @@ class Monitor:
         if self._group is None:
             raise error
         # After the first error the group shuts down, and accepts no task for another one.
-        self._failing = self._failing or self._group.create_task(_raise(error))
+        if self._failure_task is None:
+            self._failure_task = self._group.create_task(_raise(error))
 
     def _fold(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
         """Fold observations. An observation that raises an exception is left out, if its session can be restarted."""
-        applied: list[RecordedObservation] = []
+        batch: list[RecordedObservation] = []
         for observation in observations:
             try:
-                applied.append(self._projection.apply(observation))
+                batch.append(self._projection.apply(observation))
             except Exception as error:
                 if not self._sessions.fail(observation, error):
                     raise
-        return applied
+        return batch
 
     def apply(self, *observations: Observation) -> None:
         """Apply observations to the state in order, record them, and call the listeners for each observation.
@@ -400,28 +412,36 @@ class Monitor:
         """
         if not observations:
             return
+
         projection = self._projection
         before = self.state
-        applied = self._fold(observations)
-        self._sessions.spend(applied)
+        batch = self._fold(observations)
+        self._sessions.spend(batch)
+
         try:
             if self._journal is not None and not self.feed.is_cut_off:
-                self._journal.record(applied)
+                self._journal.record(batch)
             for listener in tuple(self._listeners):  # a listener may be removed meanwhile
-                for recorded in applied:
+                for recorded in batch:
                     listener(recorded.observation, recorded.events)
         except Exception as error:  # noqa: BLE001 - `run` raises it
             self.fail(error)
-        for event in (event for recorded in applied for event in recorded.events):
-            if event.type == "node_reachable":
-                self._sessions.reconnect_to(event.node)
-            self.doubt = event if event.type in OTHER_CLUSTER else self.doubt
+
+        self._react_to_events(batch)
         if self.config.keeps_recent_only and any(observation.kind is Kind.TICK for observation in observations):
             self._drop_old_samples()
         if before.nodes is not projection.state.nodes:
             self._sessions.follow_members()
-        if self._known is not None:
-            self._sessions.recall_members(self._known, observations)
+        if self._known_members is not None:
+            self._sessions.recall_members(self._known_members, observations)
+
+    def _react_to_events(self, batch: Sequence[RecordedObservation]) -> None:
+        for recorded in batch:
+            for event in recorded.events:
+                if event.type == "node_reachable":
+                    self._sessions.reconnect_to(event.node)
+                if event.type in OTHER_CLUSTER:
+                    self.doubt = event
 
     def _drop_old_samples(self) -> None:
         """Keep the recent samples of the graphs, and those that the next checkpoint has to record."""
@@ -451,12 +471,13 @@ class Monitor:
         """
         if not self._unfetched_ns:
             return
+
         recording = self.recording
-        is_busy = self._fetching is not None and not self._fetching.done()
+        is_busy = self._history_task is not None and not self._history_task.done()
         is_written = recording is not None and recording.started_ns == self._unfetched_ns
         if is_written and not is_busy and self._group is not None:
             self._unfetched_ns = 0
-            self._fetching = self._group.create_task(self._fetch_history(), name="history")
+            self._history_task = self._group.create_task(self._fetch_history(), name="history")
 
     async def _fetch_history(self) -> None:
         """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
@@ -490,6 +511,7 @@ class Monitor:
             first_event = max(first_event, state.now_ns // 1_000)  # leaves room for events that are fetched later
         log = EventLog(self.log.capacity, start=first_event)
         self._projection = ClusterProjection(state, log, series)
+
         if self._journal is not None:
             about = {"cluster": self.config.name, "environment": self.config.environment}
             self._journal.begin_run(self._projection, ended_ns, history_since_ns, about)
@@ -521,7 +543,8 @@ class Monitor:
 
     async def close_recording(self) -> int:
         """Write what is queued, and close the journal. Return how many observations could not be recorded."""
-        journal, self._journal = self._journal, None
+        journal = self._journal
+        self._journal = None
         if journal is None:
             return 0
         journal.put_checkpoint()
@@ -534,7 +557,10 @@ def _connects_to_members(config: ClusterConfig) -> bool:
 
 def _until_tick_s(now_ns: int) -> float:
     """Return the time until the next tick: at least half a second, since a timer can fire a little early."""
-    return (NS // 2 + (TICK_OFFSET_NS - NS // 2 - now_ns) % NS) / NS
+    min_wait_ns = NS // 2
+    earliest_ns = now_ns + min_wait_ns
+    further_wait_ns = (TICK_OFFSET_NS - earliest_ns) % NS
+    return (min_wait_ns + further_wait_ns) / NS
 
 
 async def _raise(error: Exception) -> None:

@@ -32,12 +32,13 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: Epoch
         return frozenset()  # the gateway also reports when the node runs again
     if observer.raft_disabled is not None:
         return frozenset({Status})
-    messages = {
-        body
-        for message in MESSAGE_TYPES.values()
-        for body in message.polled
-        if message.subscription and _must_poll(observer, message.subscription.topic, body, now_ns)
-    }
+
+    messages: set[type[Body]] = set()
+    for message in MESSAGE_TYPES.values():
+        if message.subscription:
+            topic = message.subscription.topic
+            messages.update(body for body in message.polled if _must_poll(observer, topic, body, now_ns))
+
     is_pushing = observer.capabilities.pushes_changes
     if is_missing_status(observer, now_ns) or (not is_pushing and observer.report.reported_ns < _lost_ns(state)):
         messages.add(Status)
@@ -52,17 +53,16 @@ def histograms_of(observer: ObserverState) -> tuple[str, ...]:
 
 def _lost_ns(state: ClusterState) -> int:
     """Return when the leader changed, or the connection to its gateway was lost; 0 before the first leader."""
-    span = state.leaderships[-1] if state.leaderships else None
-    if span is None:
+    if not state.leaderships:
         return 0
-    lost = [
-        observer.connection.since_ns or 0
-        for observer in state.observers.values()
-        if observer.node == span.leader
-        and observer.connection.phase is Phase.BACKOFF
-        and observer.connection.attempt <= 1
-    ]
-    return max([span.since_ns if span.until_ns is None else span.until_ns, *lost])
+
+    span = state.leaderships[-1]
+    lost_ns = span.since_ns if span.until_ns is None else span.until_ns
+    for observer in state.observers.values():
+        connection = observer.connection
+        if observer.node == span.leader and connection.phase is Phase.BACKOFF and connection.attempt <= 1:
+            lost_ns = max(lost_ns, connection.since_ns or 0)
+    return lost_ns
 
 
 def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_ns: int) -> bool:

@@ -32,6 +32,11 @@ from helios_desktop.core.system.version import program_version
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
+KEPT_DEMOS: Final = 3
+"""How many journals of earlier demo clusters are kept."""
+LOCK_POLL_S: Final = 1.0
+"""How often to check whether another process still records the cluster."""
+
 
 def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
     """Return the `RunInfo` for a `JournalAppender` that records a cluster.
@@ -41,19 +46,13 @@ def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
         now_ns: The current time, at which the run starts otherwise.
     """
     about = _names(config) | {"remarks": "\n".join(config.remarks)}
-    return RunInfo(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
+    started_ns = now_ns if config.past is None else config.past.since_ns
+    return RunInfo(started_ns, program_version(), FOLD_VERSION, about)
 
 
 def _names(config: ClusterConfig) -> dict[str, str]:
     sources = "\n".join(str(address) for address in config.addresses)
     return {"cluster": config.name, "environment": config.environment, "sources": sources}
-
-
-KEPT_DEMOS: Final = 3
-"""How many journals of earlier demo clusters are kept."""
-
-LOCK_POLL_S: Final = 1.0
-"""How often to check whether another process still records the cluster."""
 
 
 async def watch(
@@ -79,9 +78,11 @@ async def watch(
     refused = refused or RefusedPasswords()
     if _is_own_demo(config):
         await in_thread(partial(remove_old_demos, folder))
+
     while True:
-        history = await in_thread(partial(_history_of, config, journal_of(config, folder, now_ns())))
-        seen = await in_thread(partial(read_last_seen, history.path))
+        default_path = journal_of(config, folder, now_ns())
+        history = await in_thread(partial(_history_of, config, default_path))
+        last_seen = await in_thread(partial(read_last_seen, history.path))
         steady_ns = make_clock(now_ns)
         make_monitor = partial(
             Monitor,
@@ -92,6 +93,7 @@ async def watch(
             fetch_history=fetch_history,
             folder=folder,
         )
+
         run = replace(describe_run(config, steady_ns()), about=_describe(config, history))
         appender = JournalAppender(history.path, run, limits=limits)
         try:
@@ -104,7 +106,7 @@ async def watch(
                 )
                 await _run_until_unlocked(monitor, history.path)
             else:
-                monitor = make_monitor(appender=appender, last_seen=seen)
+                monitor = make_monitor(appender=appender, last_seen=last_seen)
                 _keep_described(monitor, appender, history)
                 await _record(monitor, on_monitor)
         finally:
@@ -126,7 +128,9 @@ def _history_of(config: ClusterConfig, default: Path) -> History:
     # Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree.
     if _is_own_demo(config) or config.is_unattended:
         return History(default, key, {})
-    return choose_history(key._replace(places=frozenset()) if config.begins_history else key, default)
+    if config.begins_history:
+        key = key._replace(places=frozenset())
+    return choose_history(key, default)
 
 
 def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
@@ -135,6 +139,7 @@ def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     remarks = {"remarks": "\n".join(config.remarks)}
     if history.key.owner and not key.owner:
         return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS} | remarks
+
     # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
     places = () if config.is_unattended and key.owner else key.places
     return _names(config) | remarks | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
@@ -142,23 +147,33 @@ def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
 
 def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:
     """Store added addresses, and whether the servers disagree with this machine's date, which retention must know."""
-    config, differed = monitor.config, None
+    config = monitor.config
+    stored_differs: bool | None = None
 
     def describe(observation: Observation, _events: tuple[Event, ...]) -> None:
-        nonlocal config, differed
+        nonlocal config, stored_differs
         if observation.kind is not Kind.TICK:
             return
         if monitor.config is not config:
             config = monitor.config
             appender.describe(_describe(config, history))
-        current = (other for other in monitor.state.observers.values() if not other.freshness.is_stale)
-        offsets_ns = (observer.traffic.clock_offset_ns for observer in current if not observer.is_simulated)
-        smallest_ns = min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)
-        if smallest_ns is not None and (differs := smallest_ns > DAY_S * NS) != differed:
-            differed = differs
+
+        offset_ns = _smallest_clock_offset_ns(monitor)
+        if offset_ns is None:
+            return
+        differs = offset_ns > DAY_S * NS
+        if differs != stored_differs:
+            stored_differs = differs
             appender.describe({CLOCK_DIFFERS: "yes" if differs else ""})
 
     monitor.listen(describe)
+
+
+def _smallest_clock_offset_ns(monitor: Monitor) -> int | None:
+    """Return how far the closest clock of a real server is from this machine's; None if no offset is known."""
+    observers = (observer for observer in monitor.state.observers.values() if not observer.freshness.is_stale)
+    offsets_ns = (observer.traffic.clock_offset_ns for observer in observers if not observer.is_simulated)
+    return min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)
 
 
 async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
@@ -181,9 +196,10 @@ def journal_of(config: ClusterConfig, folder: Path, now_ns: EpochNs = 0) -> Path
     if _is_own_demo(config):
         start = time.strftime("%Y%m%d-%H%M%S", time.localtime(now_ns // NS))
         return journal_path(f"{DEMO}-{start}-{config.address.port}", folder)
+
     names = [f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in config.addresses]
-    earlier = journal_path("+".join(names), folder)  # as 0.3.0 named it
-    return earlier if os.path.lexists(earlier) else journal_path(names[0], folder)
+    old_path = journal_path("+".join(names), folder)  # as 0.3.0 named it
+    return old_path if os.path.lexists(old_path) else journal_path(names[0], folder)
 
 
 def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
