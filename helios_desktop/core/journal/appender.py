@@ -70,7 +70,8 @@ class JournalAppender:
         self._queue = WriteQueue(max_waiting_bytes)
         self._writer_thread = WriterThread(path, run, self._queue, Retention(path, limits), connect)
         self._thread: threading.Thread | None = None
-        self._since_checkpoint = self._bytes_since_checkpoint = 0
+        self._since_checkpoint = 0
+        self._bytes_since_checkpoint = 0
 
     async def open(self) -> Opening:
         """Start the writer's thread, and open or create the file. Call it once, before reading `first_event`.
@@ -134,7 +135,8 @@ class JournalAppender:
         """Store the state after everything recorded so far. Does nothing while observations are being dropped."""
         if self._queue.is_dropping:
             return
-        self._since_checkpoint = self._bytes_since_checkpoint = 0
+        self._since_checkpoint = 0
+        self._bytes_since_checkpoint = 0
         self._writer_thread.needs_checkpoint = False
         self._queue.put_checkpoint(checkpoint)
 
@@ -143,7 +145,8 @@ class JournalAppender:
 
         Call it when the clock was set or the state was replaced, because times within a run never decrease.
         """
-        self._since_checkpoint = self._bytes_since_checkpoint = 0
+        self._since_checkpoint = 0
+        self._bytes_since_checkpoint = 0
         self._queue.put_run(run, checkpoint)
 
     def describe(self, about: Mapping[str, str]) -> None:

@@ -140,8 +140,11 @@ class ChunkBuilder:
         self.next_event = first_event
         self._first_seq = first_seq
         self._first_event = first_event
-        self._first_ns = self._last_ns = 0
-        self._characters = self._original_bytes = self._wide_bytes = 0
+        self._first_ns = 0
+        self._last_ns = 0
+        self._characters = 0
+        self._original_bytes = 0
+        self._wide_bytes = 0
         self._periodic: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self._new_lines: list[ChunkLine] = []
         self._compressor = zlib.compressobj()
@@ -195,7 +198,8 @@ def inflate(packed: object) -> bytes:
 
 
 def _decode_line(line: bytes) -> ChunkLine:
-    # msgspec checks the length of a text only after it was decoded, to up to four bytes per character.
+    # WORKAROUND(msgspec 0.23): it checks the length of a text only after decoding it, to up to four bytes per
+    # character. Remove this check when msgspec stops at the limit.
     if len(line) > _MAX_LINE_BYTES and len(line) - 5 * line.replace(b"\\\\", b"").count(b"\\u00") > _MAX_LINE_BYTES:
         raise msgspec.ValidationError("the line is too long")
     return _lines.decode(line)

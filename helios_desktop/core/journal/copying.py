@@ -70,8 +70,8 @@ def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
     ends = [(run, following.first_seq - 1) for run, following in pairwise(runs)]
     if runs:
         ends.append((runs[-1], LAST))
-    found = (_run_slice(reader, run, end, within) for run, end in ends)
-    return [time_slice for time_slice in found if time_slice is not None]
+    slices = (_run_slice(reader, run, end, within) for run, end in ends)
+    return [time_slice for time_slice in slices if time_slice is not None]
 
 
 def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> TimeSlice | None:
@@ -81,13 +81,13 @@ def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> 
         newest = reader.last_chunk(*of_run)
         if oldest is None or newest is None:
             return None
-        begin = oldest.first_seq
-        end = newest.last_seq
+
         since_ns, until_ns = within.range_ns
-        first = reader.first_from(begin, end, since_ns)
-        last = reader.first_from(begin, end, until_ns) - 1
-        has_state = bool(_checkpoint_numbers(reader, run, first - 1))
-        return _time_slice(reader, run, first, last, is_begun=first > begin or has_state, is_ended=last == end)
+        first = reader.first_from(oldest.first_seq, newest.last_seq, since_ns)
+        last = reader.first_from(oldest.first_seq, newest.last_seq, until_ns) - 1
+        has_earlier_checkpoint = bool(_checkpoint_numbers(reader, run, first - 1))
+        is_begun = first > oldest.first_seq or has_earlier_checkpoint
+        return _time_slice(reader, run, first, last, is_begun=is_begun, is_ended=last == newest.last_seq)
 
 
 def _time_slice(
@@ -98,12 +98,21 @@ def _time_slice(
     newest = reader.last_chunk("first_seq <= ?", last)
     if oldest is None or newest is None or first > min(last, oldest.last_seq):
         return None
+
     last = min(last, newest.last_seq)
     _seq, first_event, first_line = list(numbered(reader.lines(oldest), oldest))[first - oldest.first_seq]
     _seq, last_event, last_line = list(numbered(reader.lines(newest), newest))[last - newest.first_seq]
-    end_event = last_event + last_line.events
-    times_ns = (first_line.received_ns, last_line.received_ns)
-    return TimeSlice(run, first, last, first_event, end_event, *times_ns, is_begun, is_ended)
+    return TimeSlice(
+        run,
+        first_seq=first,
+        last_seq=last,
+        first_event=first_event,
+        end_event=last_event + last_line.events,
+        first_ns=first_line.received_ns,
+        last_ns=last_line.received_ns,
+        is_begun=is_begun,
+        is_ended=is_ended,
+    )
 
 
 def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
@@ -117,24 +126,21 @@ def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSli
     first = time_slice.first_seq
     last = time_slice.last_seq
     with reader.snapshot():
-        states = _checkpoint_numbers(reader, run, last)
-        begins = [
-            after.first_seq
-            for before, after in pairwise(_chunks_of(reader, time_slice))
-            if after.first_seq - 1 in states and before.last_seq < after.first_seq - 1
-        ]
-        parts = [
-            _time_slice(
-                reader,
-                run,
-                begin,
-                end - 1,
-                is_begun=time_slice.is_begun or begin > first,
-                is_ended=time_slice.is_ended and end > last,
-            )
-            for begin, end in pairwise([first, *begins, last + 1])
-        ]
-    return [part for part in parts if part is not None]
+        checkpoint_seqs = _checkpoint_numbers(reader, run, last)
+        begins = [first]
+        for before, after in pairwise(_chunks_of(reader, time_slice)):
+            has_hole = before.last_seq < after.first_seq - 1
+            if has_hole and after.first_seq - 1 in checkpoint_seqs:
+                begins.append(after.first_seq)
+
+        parts = []
+        for begin, end in pairwise([*begins, last + 1]):
+            is_begun = time_slice.is_begun or begin > first
+            is_ended = time_slice.is_ended and end > last
+            part = _time_slice(reader, run, begin, end - 1, is_begun=is_begun, is_ended=is_ended)
+            if part is not None:
+                parts.append(part)
+    return parts
 
 
 def _checkpoint_numbers(reader: JournalReader, run: RunRow, last_seq: int) -> set[int]:
@@ -180,7 +186,8 @@ def copy_part(
         step: Called repeatedly with about how many observations were copied since the last call. Raise to cancel.
     """
     with reader.snapshot(), connection:
-        _copy_rows(reader, connection, part, _begin_run(connection, part), step)
+        run = _begin_run(connection, part)
+        _copy_rows(reader, connection, part, run, step)
 
 
 def insert_part(
@@ -209,20 +216,23 @@ def insert_part(
     start_ns = time_slice.first_ns if time_slice.is_begun else time_slice.run.started_ns
     with reader.snapshot(), connection:
         execute = connection.execute
-        gap = gap_since_ns, NOT_FETCHED
-        found = execute("SELECT until_ns FROM gap WHERE since_ns = ? AND reason = ?", gap).fetchone()
-        if found is None:
+        gap_key = gap_since_ns, NOT_FETCHED
+        gap_row = execute("SELECT until_ns FROM gap WHERE since_ns = ? AND reason = ?", gap_key).fetchone()
+        if gap_row is None:
             return False
-        (until_ns,) = found
-        execute("UPDATE gap SET until_ns = ? WHERE since_ns = ? AND reason = ?", (start_ns, *gap))
+        (until_ns,) = gap_row
+        execute("UPDATE gap SET until_ns = ? WHERE since_ns = ? AND reason = ?", (start_ns, *gap_key))
+
         run, next_seq, next_event = execute(
             "SELECT id, first_seq, first_event FROM run WHERE started_ns >= ? ORDER BY started_ns, first_seq LIMIT 1",
             (until_ns - 1,),
         ).fetchone()
-        state = execute("SELECT samples FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
-        if state is None:
+        checkpoint_row = execute("SELECT samples FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
+        if checkpoint_row is None:
             join = None  # the run after the gap begins there
-        # The checkpoint of another run has a number of its own.
+
+        # The part is numbered backwards from the next run. Unless they are joined, the checkpoint of that run has a
+        # number of its own.
         last_seq = next_seq - (1 if join else 2)
         part = dataclasses.replace(
             part,
@@ -230,24 +240,28 @@ def insert_part(
             seq_shift=last_seq - time_slice.last_seq,
             event_shift=next_event - time_slice.end_event,
         )
+
         first_seq = time_slice.first_seq + part.seq_shift
         first_event = part.first_event + part.event_shift
-        used_seq, used_event = execute(
+        previous_chunk = execute(
             "SELECT last_seq, end_event FROM chunk WHERE first_seq < ? ORDER BY first_seq DESC LIMIT 1", (next_seq,)
-        ).fetchone() or (0, 0)
+        ).fetchone()
+        used_seq, used_event = previous_chunk or (0, 0)
         if first_seq - 1 <= used_seq or first_event < used_event:
             connection.rollback()
             return False
+
         if join is None:
             run = _begin_run(connection, part)
         else:
-            states, samples = join(inflate(state[0]))
+            states, samples = join(inflate(checkpoint_row[0]))
             part = dataclasses.replace(part, states=states)
             execute("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compress(samples), next_seq - 1))
             execute(
                 "UPDATE run SET started_ns = ?, first_seq = ?, first_event = ?, clock_change_ns = ? WHERE id = ?",
                 (start_ns, first_seq, first_event, time_slice.clock_change_ns, run),
             )
+
         _copy_rows(reader, connection, part, run, lambda _count: None)
         # A gateway behind another one can have gaps that it will still fill.
         gaps = gaps_within(reader, Within(start_ns, until_ns))
@@ -266,11 +280,13 @@ def _copy_rows(
     for chunk in _chunks_of(reader, time_slice):
         _copy_chunk(reader, connection, part, chunk)
         step(chunk.last_seq - chunk.first_seq + 1)
+
     events = reader.notable_events("id >= ? AND id < ?", time_slice.first_event, time_slice.end_event)
-    moved = (replace(event, id=event.id + part.event_shift, seq=event.seq + part.seq_shift) for event in events)
-    while rows := [astuple(event) for event in islice(moved, _EVENTS_PER_STEP)]:
+    new_events = (replace(event, id=event.id + part.event_shift, seq=event.seq + part.seq_shift) for event in events)
+    while rows := [astuple(event) for event in islice(new_events, _EVENTS_PER_STEP)]:
         insert_events(connection, rows)
         step(0)
+
     _copy_checkpoints(reader, connection, part, run)
 
 
@@ -284,11 +300,15 @@ def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: Cop
         )
         (row,) = reader.select(select, chunk.first_seq)
     else:
-        kept = [(seq, event, line) for seq, event, line in numbered(reader.lines(chunk), chunk) if first <= seq <= last]
-        builder = ChunkBuilder(*kept[0][:2])
-        for _seq, _event, line in kept:
+        lines = [
+            (seq, event, line) for seq, event, line in numbered(reader.lines(chunk), chunk) if first <= seq <= last
+        ]
+        first_seq, first_event, _line = lines[0]
+        builder = ChunkBuilder(first_seq, first_event)
+        for _seq, _event, line in lines:
             builder.add(line)
         row = builder.row()
+
     first_seq, last_seq, first_ns, last_ns, first_event, end_event, periodic, observations = row
     seqs = first_seq + part.seq_shift, last_seq + part.seq_shift
     events = first_event + part.event_shift, end_event + part.event_shift
@@ -297,8 +317,8 @@ def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: Cop
 
 def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> None:
     """Merge gaps into the target file's table `gap`, sorted by time and without duplicates. The caller commits."""
-    known = [RecordingGap(*row) for row in connection.execute("SELECT since_ns, until_ns, reason, lost FROM gap")]
-    all_gaps = sorted(dict.fromkeys([*known, *gaps]), key=lambda gap: (gap.since_ns, gap.until_ns))
+    old_gaps = [RecordingGap(*row) for row in connection.execute("SELECT since_ns, until_ns, reason, lost FROM gap")]
+    all_gaps = sorted(dict.fromkeys([*old_gaps, *gaps]), key=lambda gap: (gap.since_ns, gap.until_ns))
     connection.execute("DELETE FROM gap")
     for gap in all_gaps:
         connection.execute(PUT_GAP, dataclasses.astuple(gap))
@@ -312,16 +332,16 @@ def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Seq
         notes: The notes of one source file. A note whose id is taken gets a new id.
         parts: All parts that were copied from that source, to renumber the events of the notes.
     """
-    known = {Note(*row) for row in connection.execute(f"SELECT {COLUMNS} FROM note")}  # noqa: S608 - our own names
-    ids = {note.id for note in known}
+    old_notes = {Note(*row) for row in connection.execute(f"SELECT {COLUMNS} FROM note")}  # noqa: S608 - our own names
+    ids = {note.id for note in old_notes}
     for note in notes:
-        moved = replace(note, event=_new_event_number(note.event, parts))
-        if moved in known:
+        new_note = replace(note, event=_new_event_number(note.event, parts))
+        if new_note in old_notes:
             continue
-        if moved.id in ids:
-            moved = replace(moved, id=max(ids) + 1)
-        put(connection, moved)
-        ids.add(moved.id)
+        if new_note.id in ids:
+            new_note = replace(new_note, id=max(ids) + 1)
+        put(connection, new_note)
+        ids.add(new_note.id)
 
 
 def gaps_within(reader: JournalReader, within: Within) -> list[RecordingGap]:
@@ -331,9 +351,12 @@ def gaps_within(reader: JournalReader, within: Within) -> list[RecordingGap]:
 
 def notes_within(reader: JournalReader, within: Within) -> list[Note]:
     """Return the notes that overlap a time range, oldest first."""
-    return [
-        note for note in reader.notes() if within.overlaps(note.at_ns, max(note.until_ns or note.at_ns, note.at_ns))
-    ]
+    notes = []
+    for note in reader.notes():
+        end_ns = max(note.until_ns or note.at_ns, note.at_ns)
+        if within.overlaps(note.at_ns, end_ns):
+            notes.append(note)
+    return notes
 
 
 def _new_event_number(event: int | None, parts: Sequence[CopyPart]) -> int | None:
@@ -352,6 +375,7 @@ def _begin_run(connection: sqlite3.Connection, part: CopyPart) -> int:
         (run,) = connection.execute("SELECT id FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()
         connection.execute("UPDATE run SET ended_ns = ? WHERE id = ?", (ended_ns, run))
         return int(run)
+
     cursor = connection.execute(
         "INSERT INTO run (started_ns, ended_ns, first_seq, first_event, program, fold, clock_change_ns) "
         "VALUES (?, ?, ?, ?, ?, ?, ?)",
@@ -372,8 +396,11 @@ def _copy_checkpoints(reader: JournalReader, connection: sqlite3.Connection, par
     time_slice = part.time_slice
     select = "SELECT seq FROM checkpoint WHERE seq BETWEEN ? AND ? AND run = ? ORDER BY seq"
     numbers = reader.select(select, time_slice.first_seq, time_slice.last_seq, time_slice.run.id)
-    made = (dataclasses.astuple(dataclasses.replace(state, samples=compress(state.samples))) for state in part.states)
     select = "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint WHERE seq = ?"
-    stored = (reader.select(select, seq) for (seq,) in numbers)
-    for seq, at_ns, _run, next_event, *contents in chain(made, chain.from_iterable(stored)):
+    stored_rows = chain.from_iterable(reader.select(select, seq) for (seq,) in numbers)
+
+    new_states = (dataclasses.replace(state, samples=compress(state.samples)) for state in part.states)
+    new_rows = map(dataclasses.astuple, new_states)
+
+    for seq, at_ns, _run, next_event, *contents in chain(new_rows, stored_rows):
         connection.execute(PUT_CHECKPOINT, (seq + part.seq_shift, at_ns, run, next_event + part.event_shift, *contents))

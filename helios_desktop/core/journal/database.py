@@ -28,7 +28,7 @@ _SMALL_TABLES: Final = ("run", "gap", "note", "meta")
 _FOLDER_IS_READ_ONLY: Final = frozenset({sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY})
 _WAL_BYTES: Final = 16 * 1024 * 1024
 _WAL_PAGES: Final = _WAL_BYTES // 4096
-"""With 4 KiB per page. A page that is written several times in a second is copied into the main file only once."""
+"""A page has 4 KiB. If it is written several times in a second, it is copied into the main file only once."""
 _WRITER_CACHE_KIB: Final = 128
 """A journal is appended to, so few pages are used again. SQLite's default would fill 2 MB per cluster with old ones."""
 MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
@@ -117,6 +117,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
     for ending in PARTS:
         with suppress(FileNotFoundError):
             check_owner(Path(f"{path}{ending}"))
+
     is_new = _is_blank(path)
     connection = _connect(f"{sqlite_uri(path)}?mode=rw")
     check_opened(connection, path)
@@ -171,6 +172,7 @@ def open_to_read(path: Path) -> GuardedConnection:
     _check_sqlite()
     if not path.exists():
         raise FileNotFoundError(path)
+
     connection = _connect_guarded(f"{sqlite_uri(path.resolve())}?mode=ro")
     try:
         with _raising_damage():
@@ -183,6 +185,7 @@ def open_to_read(path: Path) -> GuardedConnection:
                 connection = _connect_guarded(f"{sqlite_uri(path.resolve())}?mode=ro&immutable=1")
                 connection.guard(path)
                 schema.check(connection)
+
             _check_small_tables(connection)
             _check_large_tables(connection, path)
             connection.execute("PRAGMA query_only = ON")
@@ -220,11 +223,16 @@ def _check_small_tables(connection: sqlite3.Connection) -> None:
     """Raise `DamagedError` if a small table has a value of the wrong type, which SQLite allows."""
     for table in _SMALL_TABLES:
         columns = connection.execute(f"PRAGMA table_info({table})").fetchall()
-        wrong = " OR ".join(
-            f"{name} IS {'NOT NULL AND' if not (is_needed or is_key) else 'NULL OR'} typeof({name}) != '{kind.lower()}'"
-            for _number, name, kind, is_needed, _default, is_key in columns
-        )
-        if wrong and connection.execute(f"SELECT 1 FROM {table} WHERE {wrong} LIMIT 1").fetchone():  # noqa: S608 - ours
+        conditions = []
+        for _number, name, kind, is_needed, _default, is_key in columns:
+            wrong_type = f"typeof({name}) != '{kind.lower()}'"
+            if is_needed or is_key:
+                conditions.append(f"{name} IS NULL OR {wrong_type}")
+            else:
+                conditions.append(f"{name} IS NOT NULL AND {wrong_type}")
+
+        where = " OR ".join(conditions)
+        if where and connection.execute(f"SELECT 1 FROM {table} WHERE {where} LIMIT 1").fetchone():  # noqa: S608 - ours
             raise wrong_type_error()
 
 
@@ -353,5 +361,6 @@ def _raising_damage() -> Iterator[None]:
     except sqlite3.DatabaseError as error:
         raise DamagedError(str(error)) from None
     except UnicodeDecodeError:
-        # SQLite quotes the damaged text in its message, which Python cannot decode.
+        # WORKAROUND(Python 3.11): SQLite quotes the damaged text in its message, which sqlite3 cannot decode.
+        # Remove this when sqlite3 raises `DatabaseError` for it.
         raise DamagedError("it has invalid text") from None

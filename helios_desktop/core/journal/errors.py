@@ -60,7 +60,7 @@ _REASONS: Final = {
     sqlite3.SQLITE_IOERR_WRITE: "write error: the disk is failing, or a quota is exceeded",
     sqlite3.SQLITE_IOERR: "disk error",
 }
-"""By extended or primary result code."""
+"""The reason to show for an extended or primary result code of SQLite."""
 
 
 class DamagedError(Exception):

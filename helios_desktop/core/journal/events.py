@@ -81,11 +81,13 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
         check_cancelled()  # a long message can take a second to decode
         if isinstance(self.details, ChunkLine):
             return plain_event(self.details.observation(), self.node)
+
         try:
             details = _decode(self.details)
             body = None if details.fact is None else restore_fact(details.fact)
         except (msgspec.MsgspecError, RecursionError):
             return None
+
         observation = replace(details.observation.observation(), text=self.raw)
         if body is None:
             return plain_event(observation, self.node)

@@ -112,21 +112,21 @@ def recovery_advice(path: Path) -> str:
 def unreadable(path: Path, error: Failure) -> RecordingError:
     """Return the error for a file that could not be read. Raises `CancelledError` if that has interrupted SQLite."""
     _stop_if_cancelled()
+
     if is_damage(error):
-        return RecordingError(f"{path} is damaged ({damage_reason(error)}). {recovery_advice(path)}")
-    if isinstance(error, AlteredSchemaError):
-        return RecordingError(f"Cannot open {path}: {reason_of(error)}. Undo that change, or use another copy.")
-    if isinstance(error, FileNotFoundError):
-        return RecordingError(f"{path} not found. Check whether it was moved or renamed.")
-    if os.path.isdir(path):  # noqa: PTH112 - never raises. For a folder, Windows reports “permission denied”
-        return RecordingError(f"{path} is a folder. Choose a recording, a file named *.helios.")
-    if isinstance(error, SeparateWalError):
+        message = f"{path} is damaged ({damage_reason(error)}). {recovery_advice(path)}"
+    elif isinstance(error, AlteredSchemaError):
+        message = f"Cannot open {path}: {reason_of(error)}. Undo that change, or use another copy."
+    elif isinstance(error, FileNotFoundError):
+        message = f"{path} not found. Check whether it was moved or renamed."
+    elif os.path.isdir(path):  # noqa: PTH112 - never raises. For a folder, Windows reports “permission denied”
+        message = f"{path} is a folder. Choose a recording, a file named *.helios."
+    elif isinstance(error, SeparateWalError):
         message = (
             f"Cannot open {path}: {reason_of(error)}. "
             f"Copy it together with {path.name}{WAL_SUFFIX} to a writable folder."
         )
-        return RecordingError(message)
-    if isinstance(error, LaterFormatError):
+    elif isinstance(error, LaterFormatError):
         message = f"Cannot open {path}: {reason_of(error)}. Update Helios Desktop on this machine."
     elif isinstance(error, SchemaError):
         message = f"Cannot open {path}: {reason_of(error)}. Open it with the program that wrote it."

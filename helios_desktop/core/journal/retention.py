@@ -34,7 +34,7 @@ GIB: Final = 1024**3
 DAY_S: Final = 86_400.0
 PAGES_PER_STEP: Final = 1_000
 _SHARE_PER_STEP: Final = 0.005
-"""Of the segments. Each step reads all of them, so deleting thousands one by one would take minutes."""
+"""The share of the segments that one step deletes. Each step reads all of them, so one by one would take minutes."""
 SPARE_PAGES: Final = 1_000
 """Number of empty pages that stay in the file. New rows use them, so that the file neither shrinks nor grows."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
@@ -49,9 +49,26 @@ _BOUNDARIES: Final = (
 )
 _NOTES: Final = "SELECT json_group_array(json_array(at_ns, coalesce(until_ns, at_ns), coalesce(event, -1))) FROM note"
 _IS_SET: Final = "SELECT 1 FROM meta WHERE key = ? AND value != ''"
-_Boundary = tuple[int, int, int, int, int]
-"""A checkpoint or the start of a run: `seq`, time, next event, whether it is a checkpoint, and the run."""
-_Note = tuple[int, int, int]
+
+
+class _Boundary(msgspec.Struct, array_like=True, gc=False):
+    """A checkpoint or the start of a run, as `_BOUNDARIES` selects it."""
+
+    seq: int
+    at_ns: int
+    next_event: int
+    is_checkpoint: int
+    run: int
+
+
+class _Note(msgspec.Struct, array_like=True, gc=False):
+    """What a note refers to, as `_NOTES` selects it."""
+
+    since_ns: int
+    until_ns: int
+    event: int
+
+
 _boundaries: Final = msgspec.json.Decoder(list[_Boundary]).decode
 _notes: Final = msgspec.json.Decoder(list[_Note]).decode
 _kept_bytes: Final[dict[Path, int]] = {}
@@ -123,7 +140,8 @@ class Retention:
         self._free = free
         self._now_ns = now_ns
         self._checked_ns: int | None = None
-        self._is_short = self._is_lacking = False
+        self._is_short = False
+        self._is_lacking = False
         self._can_help = True
         self._logged_ns: dict[str, int] = {}
 
@@ -255,14 +273,22 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
     # One row as JSON: for each row, a thread would wait for the interpreter lock.
     boundaries = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])
     notes = _notes(connection.execute(_NOTES).fetchone()[0])
-    last = connection.execute(
+    last_seq = connection.execute(
         "SELECT coalesce((SELECT last_seq FROM chunk ORDER BY first_seq DESC LIMIT 1), 0)"
     ).fetchone()[0]
-    kept = [(begin, end) for begin, end in pairwise(boundaries) if begin[3] or _has_rows(connection, begin, end)]
+
     # The start of a run is still a boundary when its first segments were deleted. They do not count.
-    total = max(1, sum(end[0] - begin[0] for begin, end in kept) + max(0, last - boundaries[-1][0])) if kept else 1
+    pairs = [
+        (begin, end) for begin, end in pairwise(boundaries) if begin.is_checkpoint or _has_rows(connection, begin, end)
+    ]
+    if not pairs:
+        return []
+
+    count_in_segments = sum(end.seq - begin.seq for begin, end in pairs)
+    count_after_segments = max(0, last_seq - boundaries[-1].seq)
+    total = max(1, count_in_segments + count_after_segments)
     return [
-        _segment(begin, end, total, has_note=any(_is_near(note, begin, end) for note in notes)) for begin, end in kept
+        _segment(begin, end, total, has_note=any(_is_near(note, begin, end) for note in notes)) for begin, end in pairs
     ]
 
 
@@ -274,40 +300,37 @@ def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> EpochN
     """
     if not segment.ends_run:
         return segment.end_ns
-    found = connection.execute(
+    row = connection.execute(
         "SELECT last_ns FROM chunk WHERE first_seq > ? AND first_seq <= ? ORDER BY first_seq DESC LIMIT 1",
         (segment.after_seq, segment.until_seq),
     ).fetchone()
-    return segment.begin_ns if found is None else int(found[0])
+    return segment.begin_ns if row is None else int(row[0])
 
 
 def _segment(begin: _Boundary, end: _Boundary, total: int, *, has_note: bool) -> Segment:
-    after_seq, begin_ns, _first_event, has_checkpoint, run = begin
-    until_seq, end_ns, _end_event, is_checkpoint, _end_run = end
-    share = (until_seq - after_seq) / total
     return Segment(
-        after_seq,
-        until_seq,
-        begin_ns,
-        end_ns,
-        bool(has_checkpoint),
-        not is_checkpoint,
-        share,
-        has_note,
-        run,
+        after_seq=begin.seq,
+        until_seq=end.seq,
+        begin_ns=begin.at_ns,
+        end_ns=end.at_ns,
+        has_checkpoint=bool(begin.is_checkpoint),
+        ends_run=not end.is_checkpoint,
+        share=(end.seq - begin.seq) / total,
+        has_note=has_note,
+        run=begin.run,
     )
 
 
 def _is_near(note: _Note, begin: _Boundary, end: _Boundary) -> bool:
-    since_ns, until_ns, event = note
-    return (since_ns - NOTE_MARGIN_NS <= end[1] and until_ns + NOTE_MARGIN_NS >= begin[1]) or begin[2] <= event < end[2]
+    is_near_in_time = note.since_ns - NOTE_MARGIN_NS <= end.at_ns and note.until_ns + NOTE_MARGIN_NS >= begin.at_ns
+    return is_near_in_time or begin.next_event <= note.event < end.next_event
 
 
 def _has_rows(connection: sqlite3.Connection, begin: _Boundary, end: _Boundary) -> bool:
-    (found,) = connection.execute(
-        "SELECT EXISTS (SELECT 1 FROM chunk WHERE first_seq > ? AND first_seq <= ?)", (begin[0], end[0])
+    (has_rows,) = connection.execute(
+        "SELECT EXISTS (SELECT 1 FROM chunk WHERE first_seq > ? AND first_seq <= ?)", (begin.seq, end.seq)
     ).fetchone()
-    return bool(found)
+    return bool(has_rows)
 
 
 def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[RunPart]:
@@ -318,15 +341,17 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
         corrections[run] = later_ns
         # A run without a change of the clock is the first of its process. The process before had its own clock.
         later_ns = later_ns + change_ns if change_ns else 0
+
     spans = [
         RunPart(segment.begin_ns, last_received_ns(connection, segment), corrections.get(segment.run, 0))
         for segment in segments
     ]
-    after_seq, begin_ns, *_rest = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])[-1]
+
+    last_boundary = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])[-1]
     last = connection.execute(
-        "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)
+        "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (last_boundary.seq,)
     ).fetchone()
-    spans.append(RunPart(begin_ns, begin_ns if last is None else last[0]))
+    spans.append(RunPart(last_boundary.at_ns, last_boundary.at_ns if last is None else last[0]))
     return without_sleep(spans, read_wake_times(connection))
 
 

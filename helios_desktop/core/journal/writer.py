@@ -236,7 +236,8 @@ class Writer:
         completed: list[tuple[int, int | None, Event]] = []
         chunks: list[ChunkBuilder] = []
         for observation in recorded:
-            seq = self.last_seq = self.last_seq + 1
+            self.last_seq += 1
+            seq = self.last_seq
             numbers: list[int] = []
             periodic = None
             for number, event in zip(observation.numbers, observation.events, strict=True):
@@ -250,12 +251,14 @@ class Writer:
                     rows.append(event_columns(number, seq, event))
                 numbers.append(number)
                 self.last_event = number
+
             chunk = self._chunk_for(seq, numbers[0] if numbers else self.last_event + 1)
             chunk.add(line_of(observation.observation, len(numbers), periodic))
-            if chunk not in chunks[-1:]:
+            if not chunks or chunks[-1] is not chunk:
                 chunks.append(chunk)
             if seq == self._run_first_seq:
                 self._write_clock_change(observation.observation)
+
         for chunk in chunks:
             self._connection.execute(PUT_CHUNK, chunk.row())
         insert_events(self._connection, rows)
@@ -266,7 +269,8 @@ class Writer:
         """Return the chunk for the next observation. The numbers within a chunk have no holes."""
         chunk = self._chunk
         if chunk is None or chunk.is_full or (chunk.next_seq, chunk.next_event) != (seq, first_event):
-            chunk = self._chunk = ChunkBuilder(seq, first_event)
+            chunk = ChunkBuilder(seq, first_event)
+            self._chunk = chunk
         return chunk
 
     def _write_clock_change(self, first: Observation) -> None:

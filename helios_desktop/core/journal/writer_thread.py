@@ -40,7 +40,7 @@ from helios_protocol.timestamps import EpochNs
 MAX_BYTES: Final = 64 * 1024 * 1024
 ITEM_BYTES: Final = 400
 """Approximate memory use of an observation without its text, and of each of its events."""
-_log = logging.getLogger(__name__)
+
 BATCH_INTERVAL_S: Final = 0.1
 """How long the first observation of a batch waits for others. It is on the disk within a quarter of a second."""
 BATCH_ITEMS: Final = 8_192
@@ -48,11 +48,16 @@ RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
 RETENTION_INTERVAL_S: Final = 10.0
 _RETENTION_CPU_S: Final = 0.01
-"""Per interval. The check reads every checkpoint, so that of a long journal is rarer, by up to `_MAX_INTERVALS`."""
+"""The CPU time that retention can use per interval.
+
+It reads every checkpoint, so a long journal is checked less often, but at least once in `_MAX_INTERVALS`.
+"""
 _MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2
 """How often a batch is tried if writing it raises an unexpected error."""
 _INTERNAL_ERROR: Final = "internal error"
+
+_log = logging.getLogger(__name__)
 
 
 class _Batch(NamedTuple):
@@ -64,9 +69,13 @@ class _Batch(NamedTuple):
 
 
 def _queued_bytes(recorded: RecordedObservation) -> int:
-    parsed = sum([ITEM_BYTES + metrics_bytes(event.body) for event in recorded.events])
+    event_bytes = sum([ITEM_BYTES + metrics_bytes(event.body) for event in recorded.events])
     # The largest message must still fit.
-    return ITEM_BYTES + len(recorded.observation.text) + min(parsed, MAX_BYTES // 2)
+    return ITEM_BYTES + len(recorded.observation.text) + min(event_bytes, MAX_BYTES // 2)
+
+
+def _observations_in(items: Sequence[Item]) -> list[Observation]:
+    return [item.observation for item in items if isinstance(item, RecordedObservation)]
 
 
 class WriteQueue:
@@ -90,17 +99,23 @@ class WriteQueue:
         """How many observations were dropped."""
         self.waiting_since = 0.0
         """Since when there is something to write, by the monotonic clock."""
+
         self._max_bytes = max_bytes
         self._batches: deque[_Batch] = deque()
+        self._has_items = threading.Event()
+
         # Only one thread writes each of these, so no lock is needed.
-        self.put_bytes = self._put_count = 0
-        self._popped_bytes = self._popped_count = 0
-        self._written_bytes = self.written = 0
+        self.put_bytes = 0
+        self._put_count = 0
+        self._popped_bytes = 0
+        self._popped_count = 0
+        self._written_bytes = 0
+        self.written = 0
+
         self._dropping_since_ns: int | None = None
         self._dropping_until_ns = 0
         self._dropping_reason = ""
         self._dropped_in_gap = 0
-        self._has_items = threading.Event()
 
     @property
     def waiting(self) -> int:
@@ -122,10 +137,12 @@ class WriteQueue:
             else:
                 self._drop(recorded[0].observation)
             return
+
         self._end_gap(recorded[0].observation.received_ns)
         self.put_bytes += size
         self._put_count += len(recorded)
         self._batches.append(_Batch(recorded, len(recorded), size))
+
         # A tick without events says only that time goes by, so it can wait for the next message, or for `IDLE_S`.
         if len(recorded) > 1 or recorded[0].events or recorded[0].observation.kind is not Kind.TICK:
             self.wake()
@@ -165,6 +182,7 @@ class WriteQueue:
 
         They count towards the size limit until `mark_written` is called.
         """
+        # Clear the event first, so that a batch added during the loop sets it again.
         self._has_items.clear()
         batches = self._batches
         items = list[Item]()
@@ -179,21 +197,24 @@ class WriteQueue:
 
     def mark_written(self) -> None:
         """Release the queue's room for all items that `pop` has returned. Call it once they are on the disk."""
-        self.written, self._written_bytes = self._popped_count, self._popped_bytes
+        self.written = self._popped_count
+        self._written_bytes = self._popped_bytes
 
     def __bool__(self) -> bool:
         return bool(self._batches)
 
     def _drop(self, observation: Observation) -> None:
         if self._dropping_since_ns is None:
-            self._dropping_since_ns, self._dropping_reason = observation.received_ns, self.reason
+            self._dropping_since_ns = observation.received_ns
+            self._dropping_reason = self.reason
             self._dropped_in_gap = 0
         self._dropping_until_ns = observation.received_ns
         self._dropped_in_gap += 1
         self.lost += 1
 
     def _end_gap(self, until_ns: int) -> None:
-        since_ns, self._dropping_since_ns = self._dropping_since_ns, None
+        since_ns = self._dropping_since_ns
+        self._dropping_since_ns = None
         if since_ns is not None:
             gap = RecordingGap(since_ns, until_ns, self._dropping_reason, self._dropped_in_gap)
             self._batches.append(_Batch((gap,)))
@@ -285,6 +306,7 @@ class WriterThread:
         self.interval_s = BATCH_INTERVAL_S
         self.lost = 0
         """How many observations were given up after an unexpected error."""
+
         self._path = path
         self._run = run
         self._queue = queue
@@ -292,9 +314,11 @@ class WriterThread:
         self._connect = connect
         self._lock = WriterLock(path)
         self._is_ending = threading.Event()
+
         self._connection: sqlite3.Connection | None = None
         self._writer: Writer | None = None
         self._inode: tuple[int, int] | None = None
+
         self._unwritten: Sequence[Item] = ()
         self._attempts = 0
         self._retain_at = 0.0
@@ -310,14 +334,16 @@ class WriterThread:
                 `Opening.BUSY` (another process is recording), this method returns at once.
         """
         try:
-            how = self._open_first()
-            opened(how)
-            if how is Opening.BUSY:
+            opening = self._open_first()
+            opened(opening)
+            if opening is Opening.BUSY:
                 return
+
             self._check_pages()
             while not self._is_ending.is_set():
                 if self._queue.wait(0.0 if self._is_retention_due() else IDLE_S):
-                    self._is_ending.wait(max(0.0, self._queue.waiting_since + self.interval_s - time.monotonic()))
+                    batch_due_at = self._queue.waiting_since + self.interval_s
+                    self._is_ending.wait(max(0.0, batch_due_at - time.monotonic()))
                 self._delete_old_data()
                 if not self._write_waiting():
                     self._is_ending.wait(RETRY_S)
@@ -331,6 +357,8 @@ class WriterThread:
         """Ask the thread to write everything that waits and then end. This call does not wait."""
         self._is_ending.set()
         self._queue.wake()
+
+    # Opening
 
     def _open_first(self) -> Opening:
         try:
@@ -374,6 +402,7 @@ class WriterThread:
         writer = Writer(connection)
         if not self._is_opened:
             self.first_event = max(self.first_event, writer.last_event + 1)
+
         started_ns = self._run.started_ns
         first_event = self.first_event
         if self._started_ns is not None:
@@ -381,32 +410,41 @@ class WriterThread:
                 self._writer = writer
                 return
             # This is a different file, without the earlier observations.
-            first = next((item.observation for item in self._unwritten if isinstance(item, RecordedObservation)), None)
-            started_ns = self.status.until_ns or started_ns if first is None else first.received_ns
+            observations = _observations_in(self._unwritten)
+            if observations:
+                started_ns = observations[0].received_ns
+            elif self.status.until_ns:
+                started_ns = self.status.until_ns
             first_event = self.status.last_event + 1
         if writer.last_event >= first_event:
             raise SchemaError("the clock was ahead when this file was recorded: restart Helios Desktop")
+
         writer.describe(self._run.about)
         unended = "the program ended before everything was written"
         writer.begin_run(started_ns, first_event, self._run.program, self._run.fold, unended=unended)
         if self._started_ns is not None:
-            lost = "the earlier file was deleted or moved"
-            writer.write([RecordingGap(self._started_ns, started_ns, lost, self._last_seq)])
+            gap_reason = "the earlier file was deleted or moved"
+            writer.write([RecordingGap(self._started_ns, started_ns, gap_reason, self._last_seq)])
             self.needs_checkpoint = True
+
         self._writer = writer
         self._started_ns = started_ns
         self._last_seq = writer.last_seq
+
+    # Writing
 
     def _write_waiting(self) -> bool:
         """Write one batch. Return False if that failed; the next call tries the same batch again."""
         if not self._unwritten:
             self._unwritten = self._queue.pop(BATCH_ITEMS)
             self._attempts = 0
+
         try:
             self._write()
-            written, self._unwritten = self._unwritten, ()
+            batch = self._unwritten
+            self._unwritten = ()
             self._queue.mark_written()
-            self._update_status(written)
+            self._update_status(batch)
         except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
             if not isinstance(error, FAILURES):
@@ -418,7 +456,7 @@ class WriterThread:
 
     def _give_up_batch(self) -> None:
         """Replace the observations of a batch that fails again and again with a gap, so that later ones are written."""
-        times = [item.observation.received_ns for item in self._unwritten if isinstance(item, RecordedObservation)]
+        times = [observation.received_ns for observation in _observations_in(self._unwritten)]
         if times:
             rest = [item for item in self._unwritten if not isinstance(item, RecordedObservation)]
             self._unwritten = [RecordingGap(min(times), max(times), _INTERNAL_ERROR, len(times)), *rest]
@@ -450,13 +488,15 @@ class WriterThread:
 
     def _write_notes(self) -> None:
         """Write the notes even if there is too little disk space for everything else: they are small."""
-        waiting = (*self._unwritten, *self._queue.pop(sys.maxsize))
-        notes = [item for item in waiting if isinstance(item, PutNote | RemoveNote)]
+        items = (*self._unwritten, *self._queue.pop(sys.maxsize))
+        notes = [item for item in items if isinstance(item, PutNote | RemoveNote)]
         if notes:
             with suppress(*FAILURES):
                 self._open()
                 if self._writer is not None:
                     self._writer.write(notes)
+
+    # Retention
 
     def _is_retention_due(self) -> bool:
         return self._writer is not None and time.monotonic() >= self._retain_at
@@ -465,24 +505,31 @@ class WriterThread:
         """Take one step of retention, if it is due."""
         if self._connection is None or not self._is_retention_due():
             return
+
         self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
         begun_s = time.thread_time()
         try:
             if self._retention.step(self._connection):
                 self._retain_at = 0.0
             else:
-                skipped = min((time.thread_time() - begun_s) // _RETENTION_CPU_S, _MAX_INTERVALS - 1)
-                self._retain_at += skipped * RETENTION_INTERVAL_S
+                cpu_s = time.thread_time() - begun_s
+                skipped_intervals = min(cpu_s // _RETENTION_CPU_S, _MAX_INTERVALS - 1)
+                self._retain_at += skipped_intervals * RETENTION_INTERVAL_S
         except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
+
+    # Errors and status
 
     def _fail(self, error: Exception) -> None:
         # After an error, always open a new connection, because the file may have changed.
         self._disconnect()
-        self._queue.reason = reason = reason_of(error) if isinstance(error, FAILURES) else _INTERNAL_ERROR
+
+        reason = reason_of(error) if isinstance(error, FAILURES) else _INTERNAL_ERROR
+        self._queue.reason = reason
         if reason != self.status.problem:
-            unexpected = None if isinstance(error, FAILURES) else error
-            _log.warning("recording to %s failed: %s", self._path, reason, exc_info=unexpected)
+            unexpected_error = None if isinstance(error, FAILURES) else error
+            _log.warning("recording to %s failed: %s", self._path, reason, exc_info=unexpected_error)
+
         if isinstance(error, FAILURES) and is_damage(error):
             with suppress(OSError):
                 self._set_aside(error)
@@ -491,27 +538,31 @@ class WriterThread:
     def _set_aside(self, error: Failure) -> None:
         self._disconnect()
         is_earlier = isinstance(error, EarlierFormatError)
-        aside = set_aside(self._path, "earlier-format" if is_earlier else "damaged")
-        self.status = replace(self.status, set_aside=aside, had_earlier_format=is_earlier)
-        _log.error("%s was renamed to %s, and a new one is started: %s", self._path, aside, reason_of(error))
+        new_path = set_aside(self._path, "earlier-format" if is_earlier else "damaged")
+        self.status = replace(self.status, set_aside=new_path, had_earlier_format=is_earlier)
+        _log.error("%s was renamed to %s, and a new one is started: %s", self._path, new_path, reason_of(error))
 
     def _update_status(self, written: Sequence[Item] = ()) -> None:
         writer = self._writer
         if writer is None:
             return
+
         self._queue.reason = "the disk is too slow"
         self._last_seq = writer.last_seq
-        last = next((item.observation for item in reversed(written) if isinstance(item, RecordedObservation)), None)
+        until_ns = self.status.until_ns
         for item in written:
-            if isinstance(item, NewRun):
+            if isinstance(item, RecordedObservation):
+                until_ns = item.observation.received_ns
+            elif isinstance(item, NewRun):
                 self._started_ns = item.started_ns
+
         status = RecordingStatus(
             is_recording=True,
             started_ns=self._started_ns,
             set_aside=self.status.set_aside,
             had_earlier_format=self.status.had_earlier_format,
             last_event=writer.last_event,
-            until_ns=self.status.until_ns if last is None else last.received_ns,
+            until_ns=until_ns,
             size_bytes=size_of(self._path),
         )
         if status != self.status:
@@ -520,7 +571,9 @@ class WriterThread:
             self.status = status
 
     def _disconnect(self) -> None:
-        connection, self._connection, self._writer = self._connection, None, None
+        connection = self._connection
+        self._connection = None
+        self._writer = None
         if connection is not None:
             with suppress(sqlite3.Error):
                 connection.close()
