@@ -28,7 +28,7 @@ from helios_protocol.timestamps import EpochNs
 
 _ATTEMPTS: Final = 5
 _MAX_WAIT_S: Final = 600.0
-"""For how long a part is requested again if the gateway asks for that."""
+"""How long a part is requested again and again if the gateway asks for that."""
 _log = logging.getLogger(__name__)
 
 

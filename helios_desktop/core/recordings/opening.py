@@ -116,11 +116,12 @@ class Opener:
                 if reader.lacks_events():
                     return self._rebuild(path, now_ns, progress)
                 if _is_intact(reader):
-                    manifest, remark = read_manifest(reader), version_remark(reader)
-                    found = _Readable(path, manifest)
-                    return replace(found, warning=remark) if remark == _LATER else found
+                    readable = _Readable(path, read_manifest(reader))
+                    remark = version_remark(reader)
+                    return replace(readable, warning=remark) if remark == _LATER else readable
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
+
         copy = self._rebuild(path, now_ns, progress)
         return replace(copy, warning=f"{path} is damaged. {_COPY}", remark="")
 

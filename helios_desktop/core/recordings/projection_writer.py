@@ -52,7 +52,8 @@ class ProjectionWriter:
     def put_checkpoint(self) -> None:
         """Queue a checkpoint with the projection's current state and the samples since the previous checkpoint."""
         self.appender.put_checkpoint(checkpoint_of(self._projection, self._recorded))
-        self._recorded, self.checkpoint_ns = versions(self._projection.series), self._projection.state.now_ns
+        self._recorded = versions(self._projection.series)
+        self.checkpoint_ns = self._projection.state.now_ns
 
     def begin_run(
         self,

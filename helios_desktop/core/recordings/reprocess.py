@@ -100,14 +100,15 @@ def start_checkpoints(
         any, with only the samples since the start of the slice.
     """
     run = time_slice.run
-    before = time_slice.first_seq - 1
-    checkpoint = reader.checkpoint(before)
-    if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
+    previous_seq = time_slice.first_seq - 1
+    checkpoint = reader.checkpoint(previous_seq)
+    if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == previous_seq:
         return (checkpoint,)
+
     start = slice_start(reader, time_slice, on_progress)
     state = start.state
     first = CheckpointRow(
-        seq=before,
+        seq=previous_seq,
         at_ns=state.now_ns,
         run=run.id,
         next_event=start.next_event,
@@ -115,13 +116,15 @@ def start_checkpoints(
         state=store(state),
         samples=start.samples,
     )
+
     following = reader.checkpoint_from(time_slice.first_seq)
     if following is None or following.run != run.id or following.seq > time_slice.last_seq:
         return (first,)
+
     projection = start.projection()
-    known = _continue_series(projection, start.samples, following)
-    _advance(projection, replay_steps(reader, run, before, following.seq), on_progress)
-    return first, replace(following, samples=new_samples(projection.series, known))
+    start_versions = _continue_series(projection, start.samples, following)
+    _advance(projection, replay_steps(reader, run, previous_seq, following.seq), on_progress)
+    return first, replace(following, samples=new_samples(projection.series, start_versions))
 
 
 def _continue_series(projection: ClusterProjection, earlier: bytes, following: CheckpointRow | None) -> Versions:
@@ -194,9 +197,10 @@ class RunWriter:
         self._write()
 
     def _write(self) -> None:
-        waiting, self._waiting = self._waiting, []
-        self._writer.write(waiting)
-        self._on_progress(len(waiting))
+        items = self._waiting
+        self._waiting = []
+        self._writer.write(items)
+        self._on_progress(len(items))
 
 
 def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:

@@ -226,8 +226,6 @@ def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> Co
     """Return the same part with the numbers that it gets after `earlier`, which is from `reader`."""
     time_slice = part.time_slice
     last = earlier.time_slice
-    used_seq = last.last_seq + earlier.seq_shift
-    used_event = last.end_event + earlier.event_shift
     if _is_same_run(last, time_slice) and part.states and _is_adjacent(last, part):
         states = _without_known_samples(part.states, *_last_samples(reader, earlier))
         return replace(
@@ -237,13 +235,12 @@ def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> Co
             is_continued=True,
             states=states,
         )
+
     # A checkpoint at the start of a part has a number of its own, between the two parts.
-    first_seq = time_slice.first_seq - len(part.states[:1])
-    return replace(
-        part,
-        seq_shift=0 if first_seq > used_seq else used_seq + 1 - first_seq,
-        event_shift=0 if part.first_event >= used_event else used_event - part.first_event,
-    )
+    first_seq = time_slice.first_seq - 1 if part.states else time_slice.first_seq
+    free_seq = last.last_seq + earlier.seq_shift + 1
+    free_event = last.end_event + earlier.event_shift
+    return replace(part, seq_shift=max(0, free_seq - first_seq), event_shift=max(0, free_event - part.first_event))
 
 
 def _is_same_run(last: TimeSlice, time_slice: TimeSlice) -> bool:
