@@ -137,12 +137,20 @@ async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Cre
     """
     if not saved_cluster.needs_secret:
         return Credentials()
-    token = await secrets.get(saved_cluster.id, "token") if saved_cluster.id else None
-    password = await secrets.get(saved_cluster.id, "password") if saved_cluster.id and saved_cluster.username else None
-    if saved_cluster.username and password is None and token is None:
+
+    token = None
+    password = None
+    if saved_cluster.id:
+        token = await secrets.get(saved_cluster.id, "token")
+        if saved_cluster.username:
+            password = await secrets.get(saved_cluster.id, "password")
+
+    if password is not None:
+        return Credentials(saved_cluster.username, password, token or "")
+    if saved_cluster.username and token is None:
         return None
     # Without the password the user cannot log in, so only the token is used.
-    return Credentials(saved_cluster.username if password is not None else "", password or "", token or "")
+    return Credentials(token=token or "")
 
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
@@ -150,10 +158,10 @@ def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
 
     Helios gateways, SSH addresses and addresses written with `http://` stay unchanged.
     """
+    if not tls.is_requested:
+        return tuple(addresses)
     return tuple(
-        replace(address, scheme="https")
-        if tls.is_requested and not address.is_helios and not (address.is_ssh or address.is_plain)
-        else address
+        address if address.is_helios or address.is_ssh or address.is_plain else replace(address, scheme="https")
         for address in addresses
     )
 

@@ -127,16 +127,17 @@ async def resolve_cluster(
     if saved_cluster is None:
         source, environment = await _with_local_access(source, environment)
     saved = saved_cluster or SavedCluster(id="", name="", addresses=())  # without one, the defaults apply
+
     tls = _tls(source, saved)
     addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
     if source.allows_plain_text and saved_cluster is None and not tls.is_requested:
         addresses = tuple(map(_without_assumed_tls, addresses, split_addresses(source.name)))
-    username = source.username or saved.username
-    allows_plain_text = source.allows_plain_text or saved.allows_plain_text
     _check_tls_options(source, addresses)
     jump_hosts = _jump_hosts(source, saved, addresses)
     if not 0 <= source.metrics_port <= MAX_PORT:
         raise InvalidOptionError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
+
+    username = source.username or saved.username
     # Without a username, secrets in the environment are not for a source that has no tokens.
     secret_variables = environment if username or accepts_tokens(addresses) else {}
     find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, secrets)
@@ -145,11 +146,15 @@ async def resolve_cluster(
     credentials: Credentials | None = Credentials()
     with _unusable_files(source, is_logged=is_unattended):
         credentials = await find_credentials()
-    if not allows_plain_text and (username or source.token_file or (credentials and credentials.token)):
+
+    allows_plain_text = source.allows_plain_text or saved.allows_plain_text
+    has_token = credentials is not None and bool(credentials.token)
+    if not allows_plain_text and (username or source.token_file or has_token):
         await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
     if credentials is None:
         credentials = await _ask_password(username, short_name(addresses), prompt) if username else Credentials()
-    can_change = bool(source.password_file or source.token_file or saved_cluster)
+
+    can_secrets_change = bool(source.password_file or source.token_file or saved_cluster)
     config = ClusterConfig(
         short_name(addresses) if saved_cluster is None else saved.name,
         addresses,
@@ -166,7 +171,7 @@ async def resolve_cluster(
         jump_hosts=jump_hosts,
         ask=prompt,
         is_unattended=is_unattended,
-        read_credentials=partial(_read_again, source, find_credentials) if can_change else None,
+        read_credentials=partial(_read_again, source, find_credentials) if can_secrets_change else None,
     )
     if config.skips_verify:
         _log.warning("%s: %s %s", short_name(addresses), NOT_VERIFIED, NOT_VERIFIED_ADVICE)
@@ -265,11 +270,14 @@ async def _is_local(address: Address, *, if_unknown: bool) -> bool:
     """Return whether the host is this machine. The connection checks the IP address again, in case it changes."""
     if not address.may_be_local:
         return False
+
+    loop = asyncio.get_running_loop()
     try:
-        found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+        results = await loop.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
         return if_unknown
-    return any(Address("http", str(ip[0]), address.port).is_loopback for *_kind, ip in found)
+    ips = (str(socket_address[0]) for *_kind, socket_address in results)
+    return any(Address("http", ip, address.port).is_loopback for ip in ips)
 
 
 async def _refuse_plain_text(addresses: Sequence[Address], *, may_resolve_later: bool) -> None:
@@ -288,16 +296,20 @@ async def _with_local_access(
     """
     kind = source_of_scheme(source.name)
     has_address = kind is None
-    with suppress(AddressError):
-        if has_address and not (address := parse_addresses(source.name)[0]).is_ssh:
-            kind = LIVE_SOURCES[address.source]
+    if has_address:
+        with suppress(AddressError):
+            address = parse_addresses(source.name)[0]
+            if not address.is_ssh:
+                kind = LIVE_SOURCES[address.source]
     if not isinstance(kind, MemberSource):
         return source, environment
+
     access = await kind.local_access({**os.environ, **environment}, not has_address)
     if access.problem:
         if not (source.ca_file or source.cert_file):
             raise ResolveError(access.problem)
         access = replace(access, ca_file="", cert_file="", key_file="")
+
     if not source.cert_file:
         source = replace(source, cert_file=_path(access.cert_file), key_file=source.key_file or _path(access.key_file))
     source = replace(
@@ -305,10 +317,12 @@ async def _with_local_access(
         ca_file=source.ca_file or _path(access.ca_file),
         insecure_skip_tls_verify=source.insecure_skip_tls_verify or access.skips_verify,
     )
+
     if access.password and source.username in {"", access.username}:
         environment = {_PASSWORD_VARIABLE: access.password, **environment}
-    username = source.username or access.username
-    return replace(source, name=source.name if has_address else access.addresses, username=username), environment
+    if not has_address:
+        source = replace(source, name=access.addresses)
+    return replace(source, username=source.username or access.username), environment
 
 
 def _path(text: str) -> Path | None:
@@ -318,6 +332,7 @@ def _path(text: str) -> Path | None:
 def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
     if source.key_file and not source.cert_file:
         raise InvalidOptionError("A private key needs its certificate: add --cert FILE.")
+
     return Tls(
         ca_file=str(source.ca_file or saved.ca_file),
         cert_file=str(source.cert_file or saved.cert_file),
@@ -328,13 +343,13 @@ def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
 
 
 def _check_tls_options(source: SourceOptions, addresses: Sequence[Address]) -> None:
-    # For etcd they are ignored, as etcdctl does, since they often come from the environment.
-    if (source.ca_file or source.tls_server_name) and not any(
-        address.is_encrypted or address.is_plain for address in addresses
-    ):
+    # For etcd, needless TLS options are ignored, as etcdctl does, since they often come from the environment.
+    if any(address.is_encrypted or address.is_plain for address in addresses):
+        return
+    if source.ca_file or source.tls_server_name:
         option = "A CA file" if source.ca_file else "A TLS server name"
-        listed = ", ".join(map(str, addresses))
-        raise InvalidOptionError(f"{option} has no effect with {listed}: use https://, or leave it out.")
+        address_list = ", ".join(map(str, addresses))
+        raise InvalidOptionError(f"{option} has no effect with {address_list}: use https://, or leave it out.")
 
 
 def _given_credentials(source: SourceOptions, username: str, environment: Mapping[str, str]) -> Credentials | None:
@@ -344,14 +359,14 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
     if password is None and token is None:
         password = environment.get(_PASSWORD_VARIABLE)
         token = clean_token(environment.get(_TOKEN_VARIABLE, ""))
-    if password is not None and not username:
-        if not token:
-            raise MissingLoginError("A password needs a username: add --user NAME, or use a token instead.")
-        password = None
-    if password is None and not token:
-        return None
-    # A username without a password cannot log in, so only the token is used.
-    return Credentials(username if password is not None else "", password or "", token or "")
+
+    if username and password is not None:
+        return Credentials(username, password, token or "")
+    if token:
+        return Credentials(token=token)  # a login needs both a username and a password
+    if password is not None:
+        raise MissingLoginError("A password needs a username: add --user NAME, or use a token instead.")
+    return None
 
 
 async def _ask_password(username: str, address: str, prompt: Ask | None) -> Credentials:

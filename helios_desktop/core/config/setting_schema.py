@@ -145,7 +145,8 @@ def _setting(section: str, field: inspect.Field) -> Setting:
 
 
 def _in_order(of: inspect.Type, values: tuple[str, ...]) -> inspect.Type:
-    """Return the type with the values of its Literal in the order of their declaration, since msgspec sorts them."""
+    """Return the type with the values of its Literal in the order of their declaration."""
+    # WORKAROUND(msgspec 0.23): `inspect` sorts the values. Remove this function when it keeps their order.
     match of:
         case inspect.LiteralType():
             return inspect.LiteralType(values or of.values)

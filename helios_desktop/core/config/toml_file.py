@@ -136,7 +136,8 @@ def line_of(text: str, path: Sequence[str]) -> int:
     found = 1
     for number, line in enumerate(text.split("\n"), 1):
         if line.lstrip().startswith("["):
-            here = table = _path_in(line)
+            table = _path_in(line)
+            here = table
         else:
             here = (*table, *_path_in(line.partition("=")[0] + "= 0"))
         depth = len(list(takewhile(lambda names: names[0] == names[1], zip(here, path, strict=False))))
@@ -226,7 +227,8 @@ def without_table(text: str, section: str, name: str) -> str:
         raise EditError(f"not every entry has a table like [{section}.name]")
     parent_entry = before.pop()
     for _key, table in entries.values():
-        # In tomlkit, the comment above a table is the end of the table before it.
+        # WORKAROUND(tomlkit 0.15): the comment above a table is the end of the table before it.
+        # Remove this when such a comment moves with its table.
         comment = ""
         while before and isinstance(before[-1][1], Comment):
             comment = before.pop()[1].as_string() + comment
@@ -276,7 +278,9 @@ def _edited(text: str, path: Sequence[str], changes: Mapping[str, object]) -> st
 
 
 def _add(table: Any, key: str, value: object) -> None:
-    """Add a key below the last one of its table: tomlkit would add it below the comment above the next table."""
+    """Add a key below the last key of its table."""
+    # WORKAROUND(tomlkit 0.15): `append` adds the key below the comment above the next table.
+    # Remove this function when that comment belongs to the next table.
     body = table.value.body
     end = max((number for number, (old, _item) in enumerate(body, 1) if old is not None), default=0)
     rest = body[end:]
@@ -314,5 +318,7 @@ def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
 
 
 def _with_line_ends(changed: str, text: str) -> str:
-    """Return the changed text with the line ends of the original. tomlkit ends new lines without a carriage return."""
+    """Return the changed text with the line ends of the original."""
+    # WORKAROUND(tomlkit 0.15): new lines end without a carriage return.
+    # Remove this function when they get the line ends of their document.
     return re.sub(r"\r?\n", "\r\n", changed) if "\r\n" in text else changed
