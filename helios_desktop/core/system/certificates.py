@@ -24,11 +24,14 @@ def verify_failure(error: BaseException) -> VerifyFailure | None:
 def system_context() -> ssl.SSLContext:
     """Return a new client context that trusts the system's certificates, or those that OpenSSL's variables name."""
     if os.environ.get("SSL_CERT_FILE") or os.environ.get("SSL_CERT_DIR"):
-        return ssl.create_default_context()  # truststore ignores them on macOS and Windows
+        # WORKAROUND(truststore 0.10): it ignores these variables on macOS and Windows. Remove this when it reads them.
+        return ssl.create_default_context()
+
     import truststore  # noqa: PLC0415 - it loads system libraries, which few starts need
 
     context: ssl.SSLContext = truststore.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if sys.platform == "linux":
-        # Here truststore only finds the files, but parses them again for each connection. Keep the first result.
+        # WORKAROUND(truststore 0.10): on Linux it only finds the files, but parses them again for each connection.
+        # This keeps the first result. Remove it when truststore parses them once.
         context = context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname="localhost").context
     return context

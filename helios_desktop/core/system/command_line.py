@@ -79,6 +79,7 @@ def check_option_values(command: click.Command, args: Sequence[str]) -> None:
 
     For `--out --force`, click would write a file named “--force”. `args` are the unparsed arguments of `command`.
     """
+    # WORKAROUND(click 8.5): it takes the next option as the value. Remove this function when click can refuse that.
     options = [option for option in command.params if isinstance(option, click.Option) and not option.is_flag]
     for word, following in pairwise(args):
         if following.startswith("--") and any(word in option.opts for option in options):

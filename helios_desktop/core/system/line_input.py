@@ -9,8 +9,10 @@ from typing import Any, Final, TextIO
 
 _MAX_LINE_BYTES: Final = 4096
 """A terminal accepts no longer line."""
-_INPUT_MODES, _LOCAL_MODES, _CHARACTERS = 0, 3, 6
-"""Positions in the result of `termios.tcgetattr`."""
+# Positions in the result of `termios.tcgetattr`
+_INPUT_MODES: Final = 0
+_LOCAL_MODES: Final = 3
+_CHARACTERS: Final = 6
 
 if sys.platform == "win32":
     import getpass
@@ -44,6 +46,7 @@ else:
             with _line_input(descriptor, echoes=not is_secret):
                 out.write(text)
                 out.flush()
+
                 loop.add_reader(descriptor, is_readable.set)
                 try:
                     await is_readable.wait()
@@ -57,6 +60,7 @@ else:
                 with suppress(OSError):
                     out.write("\n")
                     out.flush()
+
         return os.fsdecode(line[:-1]) if line.endswith(b"\n") else ""
 
     @contextmanager

@@ -12,6 +12,8 @@ def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
 
     Call it once per loop, before any connection is made. It also applies to aiohttp.
     """
+    # WORKAROUND(uvloop 0.24, Python 3.11): lookups share a few threads, cannot be cancelled, and delay the exit.
+    # Remove this module when both loops can abandon a lookup.
     loop.getaddrinfo = _Lookups().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this
 
 
@@ -38,7 +40,8 @@ class _Lookups:
         query = host, port, family, type, proto, flags
         result = self._running.get(query)
         if result is None:
-            result = self._running[query] = Future()
+            result = Future()
+            self._running[query] = result
             result.set_running_or_notify_cancel()  # so that one caller's timeout does not cancel it for the others
             threading.Thread(target=self._look_up, args=(query, result), name="lookup", daemon=True).start()
         return await asyncio.wrap_future(result)

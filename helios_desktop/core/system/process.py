@@ -12,11 +12,8 @@ from collections.abc import MutableMapping
 from contextlib import suppress
 from typing import Final
 
-if sys.platform != "win32":
-    pass
-
 _SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
-"""Also matches variables of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
+"""The variables with secrets, including those of related tools. ETCDCTL_USER can be `name:password`."""
 
 
 def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
@@ -38,10 +35,12 @@ def restore_library_path(environment: MutableMapping[str, str]) -> None:
     Args:
         environment: The variables to change in place, usually `os.environ`.
     """
-    if (original := environment.pop("LD_LIBRARY_PATH_ORIG", None)) is None:
+    original = environment.pop("LD_LIBRARY_PATH_ORIG", None)
+    if original is None:
         environment.pop("LD_LIBRARY_PATH", None)
     else:
         environment["LD_LIBRARY_PATH"] = original
+
     # If this program starts itself, the new process has to set the path again.
     environment["PYINSTALLER_RESET_ENVIRONMENT"] = "1"
 
@@ -106,12 +105,13 @@ def exit_signals() -> tuple[signal.Signals, ...]:
 
 
 EXIT_DEADLINE_S: Final = 5.0
-"""A thread cannot be stopped, and a write to a full pipe blocks, so nothing else guarantees an end."""
+"""How long an exit can take. It needs a deadline: a thread cannot be stopped, and a write to a full pipe blocks."""
 
 
 def exit_now(code: int) -> None:
     """End the process with the exit status `code`, without cleaning up."""
-    if sys.platform == "win32":  # `os._exit` would unload Qt, which can hang
+    if sys.platform == "win32":
+        # WORKAROUND(PySide6 6.12): `os._exit` would unload Qt, which can hang. Remove this when unloading is safe.
         kernel = ctypes.windll.kernel32
         kernel.TerminateProcess(ctypes.c_void_p(kernel.GetCurrentProcess()), code)
     os._exit(code)

@@ -57,7 +57,8 @@ def _giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], N
 
     Painting takes the interpreter's lock hundreds of times, and would wait each time for a thread that computes.
     """
-    thread, due_s = threading.get_ident(), time.perf_counter() + SLICE_S
+    thread = threading.get_ident()
+    due_s = time.perf_counter() + SLICE_S
 
     def check() -> bool:
         nonlocal due_s
