@@ -45,11 +45,16 @@ _ENVELOPES: Final = {
 }
 """What can be before a line, also several times. The line follows, or is quoted in the group `string` or `cell`."""
 _ROWS: Final = [re.compile(pattern) for pattern in _ENVELOPES.values()]
-_OUTER, _INNER = (
-    re.compile(f"(?!{_ETCD})(?:" + "|".join(re.sub(r"\?P<\w+>", "?:", row.pattern) + "()" for row in rows) + ")")
-    for rows in (_ROWS, _ROWS[: list(_ENVELOPES).index("stern")])
-)
-"""The number of the group that matches is that of the row. This is faster than trying each row."""
+
+
+def _any_of(rows: list[re.Pattern[str]]) -> re.Pattern[str]:
+    """Return one pattern with an empty group per row, which shows the row that matches. That is faster than a loop."""
+    alternatives = "|".join(re.sub(r"\?P<\w+>", "?:", row.pattern) + "()" for row in rows)
+    return re.compile(f"(?!{_ETCD})(?:{alternatives})")
+
+
+_OUTER: Final = _any_of(_ROWS)
+_INNER: Final = _any_of(_ROWS[: list(_ENVELOPES).index("stern")])
 _HEADING: Final = re.compile(
     # kubectl cluster-info dump; minikube logs; tail, a script or a shell's prompt; the first row of CSV
     rf"(?:==== START logs for container |(?:\* )?==> (?=\S+ \[))(?P<container>{_NAME}) (?:of pod \S+/(?P<pod>{_NAME}))?"
@@ -81,9 +86,14 @@ class Origin(NamedTuple):
     programs: tuple[str, ...] = ()
     is_pod: bool = False
 
+    @property
+    def program(self) -> str:
+        """The innermost program; "" if no envelope names one."""
+        return self.programs[-1] if self.programs else ""
+
 
 Unwrapped = tuple[Origin, str, str]
-"""The writer, the time of the envelope or "", and the text."""
+"""The writer, the time of the envelope or "", and the text. A plain tuple is faster to build for each line."""
 
 
 class _Docker(msgspec.Struct, forbid_unknown_fields=True):
@@ -97,9 +107,11 @@ class _Docker(msgspec.Struct, forbid_unknown_fields=True):
 
 @lru_cache(maxsize=1024)
 def _inside(outer: Origin, **names: str) -> Origin:
+    """Return the writer of what is inside an envelope with these names."""
     pod = names.get("pod")
     container = names.get("container") or pod
-    programs = *outer.programs, *filter(None, [f"container {container}" if container else names.get("program")])
+    program = f"container {container}" if container else names.get("program")
+    programs = (*outer.programs, program) if program else outer.programs
     scope = f"{outer.scope}/{outer.host}/{names.get('scope')}"
     is_pod = bool(outer.is_pod or pod or "cri" in names)
     return Origin(scope, pod or names.get("host", outer.host), programs, is_pod)
@@ -117,35 +129,43 @@ class Unwrapper:
         """Yield what is in each of the lines and records of `exports.split`. An unfinished line has no text."""
         section = Origin()
         header = list[str]()
-        comma = ""
+        delimiter = ""
         for item in items:
             if not isinstance(item, str):
                 yield from self._unpack(section, "", item, 0)
             elif item.startswith(_BARE):
                 yield section, "", item
-            elif header and len(cells := csv_row(item, items, comma)) == len(header):
+            elif header and len(cells := csv_row(item, items, delimiter)) == len(header):
                 yield from self._unpack(section, "", dict(zip(header, cells, strict=True)), 0)
             elif lines := self._open(section, "", item, 0):
                 yield from lines
             else:
-                if (found := _HEADING.match(item)) and (comma := found["comma"]):
-                    header = csv_row(item.replace("jsonPayload.", ""), iter(()), comma)
-                elif found:
-                    header = []
-                    section = _inside(Origin(), scope=item[:500], **found.groupdict(""))
+                if heading := _HEADING.match(item):
+                    delimiter = heading["comma"]
+                    if delimiter:
+                        header = csv_row(item.replace("jsonPayload.", ""), iter(()), delimiter)
+                    else:
+                        header = []
+                        section = _inside(Origin(), scope=item[:500], **heading.groupdict(""))
                 yield section, "", item
 
     def _open(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
         """Return the lines in an envelope; none if the text has no envelope."""
         if text.startswith(("{", "[{")) and (lines := self._open_json(origin, stamp, text, depth)):
             return lines
-        # The first two rows are those of large files.
-        if depth or not (found := _ROWS[0].match(text) or _ROWS[1].match(text)):
-            row = (_INNER if origin.programs else _OUTER).match(text)
-            if not (found := row and _ROWS[row.groups().index("")].match(text)):
-                return []
-        names = found.groupdict("")
-        text = text[found.end() :]
+
+        envelope = None
+        if depth == 0:
+            envelope = _ROWS[0].match(text) or _ROWS[1].match(text)  # the first two rows are those of large files
+        if envelope is None:
+            any_row = _INNER if origin.programs else _OUTER
+            if match := any_row.match(text):
+                envelope = _ROWS[match.groups().index("")].match(text)
+        if envelope is None:
+            return []
+
+        names = envelope.groupdict("")
+        text = text[envelope.end() :]
         stamp = names.pop("stamp", stamp)
         is_whole = not names.pop("partial", "")
         if "string" in names:
@@ -163,8 +183,12 @@ class Unwrapper:
             except msgspec.ValidationError:
                 return self._unpack(origin, stamp, msgspec.json.decode(text), depth)
         except (ValueError, RecursionError):
-            return [(origin, stamp, JSON_START if '{\\"level\\":' in text else text)]
-        return self._content(origin, docker.time, docker.log.rstrip("\r\n"), depth, is_whole=docker.log[-1:] == "\n")
+            if '{\\"level\\":' in text:
+                text = JSON_START  # so that the parser counts a damaged line of etcd
+            return [(origin, stamp, text)]
+
+        is_whole = docker.log.endswith("\n")
+        return self._content(origin, docker.time, docker.log.rstrip("\r\n"), depth, is_whole=is_whole)
 
     def _unpack(self, origin: Origin, stamp: str, value: object, depth: int) -> list[Unwrapped]:
         lines = []
@@ -178,7 +202,8 @@ class Unwrapper:
     def _content(self, origin: Origin, stamp: str, text: str, depth: int, *, is_whole: bool) -> list[Unwrapped]:
         text = (self.split.pop(origin, "") + text)[:MAX_LINE]
         if not is_whole and len(self.split) < _MAX_SPLIT_LINES:
-            self.split[origin], text = text, ""
+            self.split[origin] = text
+            text = ""
         if text.startswith(_BARE) or depth > _MAX_DEPTH:
             return [(origin, stamp, text)]
         return self._open(origin, stamp, text, depth + 1) or [(origin, stamp, text)]
@@ -187,7 +212,7 @@ class Unwrapper:
 def stamp_s(stamp: str) -> float | None:
     """Return an envelope's time in seconds since the epoch, or None if it has no year or no time zone."""
     try:
-        if "T" in stamp[10:11]:
+        if stamp[10:11] == "T":
             at = datetime.fromisoformat(stamp)
             return at.timestamp() if at.tzinfo else None
         return float(stamp)
@@ -201,21 +226,31 @@ def seconds_between(earlier: str, later: str) -> float:
     second = _in_year_s(later, _ANY_YEAR)
     if first is None or second is None:
         return 0
-    return second - first + (365 * _DAY_S if second - first < -300 * _DAY_S else 0)
+
+    difference_s = second - first
+    if difference_s < -300 * _DAY_S:  # a new year has begun
+        difference_s += 365 * _DAY_S
+    return difference_s
 
 
 def latest_s(stamp: str, now_s: float) -> float:
     """Return the last time before now, in any time zone, that a time of syslog can mean; 0 if there is none."""
     year = datetime.fromtimestamp(now_s + _DAY_S, UTC).year
-    times = (_in_year_s(stamp, candidate_year) for candidate_year in (year, year - 1))
-    return next((at_s for at_s in times if at_s is not None and at_s <= now_s + _DAY_S), 0)
+    for candidate_year in (year, year - 1):
+        at_s = _in_year_s(stamp, candidate_year)
+        if at_s is not None and at_s <= now_s + _DAY_S:
+            return at_s
+    return 0
 
 
 def _in_year_s(stamp: str, year: int) -> float | None:
-    if not (found := _SYSLOG_TIME.match(stamp)):
+    match = _SYSLOG_TIME.match(stamp)
+    if match is None:
         return None
-    name, day, month, full_day, clock = found.groups()
-    month = month or (_MONTHS.index(name) + 1 if name in _MONTHS else 1)
+
+    month_name, day, month, full_day, clock = match.groups()
+    if not month:
+        month = _MONTHS.index(month_name) + 1 if month_name in _MONTHS else 1
     try:
         return datetime.fromisoformat(f"{year}-{month:0>2}-{day or full_day:0>2}T{clock}Z").timestamp()
     except ValueError:

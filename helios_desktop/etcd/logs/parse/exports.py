@@ -18,7 +18,8 @@ _DOCUMENT_CHUNKS: Final = 256
 """One value of JSON must fit into so many chunks, which are 16 MiB of a file. An outermost array can have any size."""
 _MAX_CELL_LINES: Final = 200
 _MAX_DEPTH: Final = 8
-_MAX_NAME, _MAX_NAMES = 253, 10_000
+_MAX_NAME: Final = 253
+_MAX_NAMES: Final = 10_000
 
 _FIELDS: Final = {
     "text": "^line _raw log textpayload message logmessage logentry content body line",
@@ -40,7 +41,7 @@ _LABEL: Final = re.compile(r'\b(\w++)"?[:=] ?"([^"]*)"')
 _BETWEEN: Final = re.compile(r"[^\s,\[\]]")
 
 Record = tuple[str, str, dict[str, str]]
-"""The text, the time or "", and those of the other `_FIELDS` that it has."""
+"""The text, the time or "", and the other `_FIELDS` that it has. A plain tuple is faster to build for each line."""
 
 
 def split(chunks: Iterable[bytes]) -> Iterator[Any]:
@@ -51,41 +52,47 @@ def split(chunks: Iterable[bytes]) -> Iterator[Any]:
     decoded = codecs.iterdecode(chain([head], chunks), encoding, "replace")
     # A power failure and logrotate's copytruncate leave runs of zeros.
     texts = (text.replace("\0", "").replace("\r", "").replace("\ufeff", "") for text in decoded)
+
     first = next(texts, "")
-    return (_values if _DOCUMENT.match(first) else _lines)(chain([first], texts))
+    all_texts = chain([first], texts)
+    return _values(all_texts) if _DOCUMENT.match(first) else _lines(all_texts)
 
 
 def _lines(texts: Iterator[str]) -> Iterator[str]:
     rest = ""
     for text in texts:
-        *lines, rest = _plain(rest[:MAX_LINE] + text).split("\n")
+        *lines, rest = _without_colours(rest[:MAX_LINE] + text).split("\n")
         yield from lines
     if rest:
         yield rest[:MAX_LINE] + NO_END
 
 
-def _plain(text: str) -> str:
+def _without_colours(text: str) -> str:
     return _COLOUR.sub("", text) if "\x1b" in text else text
 
 
 def _values(texts: Iterator[str]) -> Iterator[Any]:
-    text = ""
-    end = -1
+    """Yield the values of JSON for as long as they can be decoded, and then the remaining lines."""
     decode = json.JSONDecoder().raw_decode
-    while end:
-        text = text[end:] + "".join(islice(texts, _DOCUMENT_CHUNKS))
+    text = ""
+    while True:
+        text += "".join(islice(texts, _DOCUMENT_CHUNKS))
         end = 0
         with suppress(ValueError, RecursionError):
-            while (found := _BETWEEN.search(text, end)) and found[0] in '{"':
-                value, end = decode(text, found.start())
+            while (opening := _BETWEEN.search(text, end)) and opening[0] in '{"':
+                value, end = decode(text, opening.start())
                 yield value
+        if end == 0:
+            break
+        text = text[end:]
     yield from _lines(chain([text], texts))
 
 
-def csv_row(line: str, following: Iterator[str], comma: str) -> list[str]:
+def csv_row(line: str, following: Iterator[str], delimiter: str) -> list[str]:
     """Return the cells of a row, none if it is damaged. A cell with line breaks takes some of the following lines."""
+    lines = chain([line], islice(following, _MAX_CELL_LINES))
     try:
-        return next(csv.reader(map("{}\n".format, chain([line], islice(following, _MAX_CELL_LINES))), delimiter=comma))
+        return next(csv.reader((f"{text}\n" for text in lines), delimiter=delimiter))
     except csv.Error:
         return []
 
@@ -101,29 +108,41 @@ def records(value: Any, outer: dict[str, Any], depth: int = 0) -> list[Record]:
             fields = {str(cell.get("field")): cell.get("value") for cell in value if isinstance(cell, dict)}
         case _:
             fields = outer | {"": value}
-    keys = _keys("\0".join(fields)[:_MAX_NAMES])
-    names = {role: str(field) for role, key in keys if (field := fields.get(key)) and type(field) is not list}
+
+    names = {}
+    for role, key in _keys("\0".join(fields)[:_MAX_NAMES]):
+        field = fields.get(key)
+        if field and not isinstance(field, list):
+            names[role] = str(field)
     text = names.pop("text", "")
     time = names.pop("time", "")[:_MAX_NAME]
     names = {role: name[:_MAX_NAME] for role, name in names.items()}
     if text:
-        return [(_plain(text).replace("\r", ""), f"{time[:10]}.{time[10:]}" if time[10:].isdigit() else time, names)]
-    lists = [items for items in fields.values() if isinstance(items, list) and depth < _MAX_DEPTH]
-    found = [record for items in lists for item in items for record in records(item, names, depth + 1)]
-    # Loki has a stream for each set of labels, and the level can be one of them.
-    return sorted(found, key=lambda record: record[1]) if "data.resultType" in fields else found
+        if time[10:].isdigit():  # milliseconds or a finer unit since the epoch
+            time = f"{time[:10]}.{time[10:]}"
+        return [(_without_colours(text).replace("\r", ""), time, names)]
+    if depth >= _MAX_DEPTH:
+        return []
+
+    items = chain.from_iterable(field for field in fields.values() if isinstance(field, list))
+    inner_records = [record for item in items for record in records(item, names, depth + 1)]
+    if "data.resultType" in fields:
+        # Loki has a stream for each set of labels, and the level can be one of them.
+        inner_records.sort(key=lambda record: record[1])
+    return inner_records
 
 
 def _flat(value: dict[str, Any], depth: int) -> dict[str, Any]:
     """Return the fields by their paths. If a service has parsed one of etcd's lines, `_raw` is that line again."""
     if _OWN_FIELDS.keys() <= value.keys() and value["msg"]:
-        own = {name: field for name, field in value.items() if field != ""}
-        value = {"_raw": json.dumps(_OWN_FIELDS | own, separators=(",", ":"))} | value
+        filled_fields = {name: field for name, field in value.items() if field != ""}
+        value = {"_raw": json.dumps(_OWN_FIELDS | filled_fields, separators=(",", ":"))} | value
     match value:
         case {"labels": str(labels)}:  # Grafana's CSV
             value = dict(_LABEL.findall(labels)) | value
         case {"message": message, "attributes": dict(parsed)}:  # Datadog
             value = value | {"attributes": {"msg": message, "level": value.get("status")} | parsed}
+
     if _NESTED.isdisjoint(map(type, value.values())):
         return value
     flat: dict[str, Any] = {}
@@ -138,5 +157,5 @@ def _flat(value: dict[str, Any], depth: int) -> dict[str, Any]:
 @lru_cache(maxsize=256)
 def _keys(names: str) -> list[tuple[str, str]]:
     """Return pairs of one of `_FIELDS` and a name that can have it, the best last. Zeros separate the `names`."""
-    ordered = sorted(names.split("\0"), key=len)
-    return [(role, name) for role, pattern in _ENDINGS for name in filter(pattern.search, ordered)][::-1]
+    shortest_first = sorted(names.split("\0"), key=len)
+    return [(role, name) for role, pattern in _ENDINGS for name in filter(pattern.search, shortest_first)][::-1]

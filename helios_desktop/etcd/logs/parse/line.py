@@ -1,6 +1,7 @@
 """What is kept of etcd's log files. Pure."""
 
 from collections.abc import Mapping
+from typing import Self
 
 from msgspec import Struct
 
@@ -99,3 +100,8 @@ class LogFile(Struct, frozen=True, gc=False):
     layout: str = ""
     found: str = "no content"
     warnings: tuple[Burst, ...] = ()
+
+    @classmethod
+    def without_log(cls, name: str, *, remark: str = "", found: str = "no content") -> Self:
+        """Return a file that was skipped, or has no line of etcd."""
+        return cls(name, host="", lines=(), seconds=(), total=0, unreadable=0, remark=remark, found=found)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from itertools import chain, pairwise
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
@@ -44,9 +44,11 @@ _MAX_WRITERS: Final = 1024
 _MAX_FLOODS: Final = 512
 _MAX_FLOOD_LINE: Final = 4096
 _MAX_QUOTED: Final = 5
-_SAMPLE_SIZE, _REVERSED_SIZE = 1 << 18, 64 << 20
+_SAMPLE_SIZE: Final = 1 << 18
+_REVERSED_SIZE: Final = 64 << 20
 _MAX_UNDATED: Final = 1000
-_FIRST_S, _LAST_S = 1_356_998_400, 4_102_444_800  # the years 2013 and 2100
+_FIRST_S: Final = 1_356_998_400  # the year 2013
+_LAST_S: Final = 4_102_444_800  # the year 2100
 _ZONE_STEP_S: Final = 900
 _NO_ZONE: Final = "It is in etcd's old text format, which has no time zone, so its times are read as UTC."
 _NO_YEAR: Final = (
@@ -75,6 +77,14 @@ _NAMES: Final = frozenset({"etcd", "etcd-member", "k3s", "k3s-server", "k0scontr
 _OUT_OF_MEMORY: Final = re.compile(r"(?:Memory cgroup o|O)ut of memory: Killed process \d+ \(([\w.-]+)\)")
 
 
+class _Crash(NamedTuple):
+    """The first line of a crash."""
+
+    number: int
+    at_s: float
+    text: str
+
+
 @dataclass(slots=True, eq=False)
 class _Writer:
     """A program on a host that writes lines in one of etcd's formats.
@@ -86,7 +96,7 @@ class _Writer:
         is_on_copy: Whether it runs on a copy of the data. At each start, k3s and RKE2 force a new cluster on one, just
             to read it.
         undated: The number, the envelope's time and the fields of its first lines, while no line has had a year.
-        crash: The number, the time and the text of a crash, while its stack trace can still show another program.
+        crash: A crash whose stack trace can still show that it is another program's.
     """
 
     is_etcd: bool = False
@@ -101,10 +111,16 @@ class _Writer:
     remarks: set[str] = field(default_factory=set)
     tally: Tally = field(default_factory=Tally)
     undated: list[tuple[int, str, Fields]] = field(default_factory=list)
-    crash: tuple[int, float, str] | None = None
+    crash: _Crash | None = None
 
     def member_ids(self) -> set[str | int | float]:
-        return {line.fields.get("local-member-id") or "".join(_RAFT_ID.findall(line.msg)) for line in self.lines} - {""}
+        ids = set()
+        for line in self.lines:
+            if member_id := line.fields.get("local-member-id"):
+                ids.add(member_id)
+            elif match := _RAFT_ID.match(line.msg):
+                ids.add(match[0])
+        return ids
 
 
 @dataclass(slots=True)
@@ -116,7 +132,9 @@ class _Flood:
     last_s: float
     count: int
     badness: float
-    worst: tuple[int, float, Fields]
+    worst_number: int
+    worst_s: float
+    worst_fields: Fields
 
 
 def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogFile]:
@@ -133,14 +151,25 @@ def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogF
 def _take(lines: Iterator[Unwrapped], size: int) -> Iterator[Unwrapped]:
     """Yield the next lines, until they need about `size` bytes of memory."""
     while size > 0 and (line := next(lines, None)):
-        size -= len(line[2]) + 200
+        _origin, _stamp, text = line
+        size -= len(text) + 200
         yield line
+
+
+def _reversed_in_parts(lines: Iterator[Unwrapped]) -> Iterator[Unwrapped]:
+    """Yield the lines backwards. A very long file is reversed in parts, which are put in order like rotated files."""
+    while part := list(_take(lines, _REVERSED_SIZE)):
+        while part:
+            yield part.pop()
 
 
 def _is_newest_first(lines: list[Unwrapped]) -> bool:
     by_writer = sorted(lines, key=lambda line: line[0])
-    steps = list(pairwise(time for _, stamp, text in by_writer for time in _WRITTEN.findall(text[:80] + stamp)[:1]))
-    return sum(first > second for first, second in steps) > 2 * sum(first < second for first, second in steps) + 1
+    matches = (_WRITTEN.search(text[:80] + stamp) for _origin, stamp, text in by_writer)
+    times = [match[0] for match in matches if match]
+    steps_back = sum(first > second for first, second in pairwise(times))
+    steps_forward = sum(first < second for first, second in pairwise(times))
+    return steps_back > 2 * steps_forward + 1
 
 
 def _ns(at_s: float) -> int:
@@ -161,17 +190,19 @@ class _Parser:
         unwrapper = Unwrapper()
         rest = unwrapper.unwrap(split(chunks))
         sample = list(_take(rest, _SAMPLE_SIZE))
-        lines = in_file = chain(sample, rest)
+        lines: Iterator[Unwrapped] = chain(sample, rest)
         remarks = set[str]()
         if _is_newest_first(sample):
-            # A very long file is reversed in parts, which are then put in order like rotated files.
-            lines = chain.from_iterable(iter(lambda: list(_take(in_file, _REVERSED_SIZE))[::-1], []))
+            lines = _reversed_in_parts(lines)
             remarks.add(_REVERSED)
-        for self._number, (origin, stamp, text) in enumerate(lines, 1):
+
+        for number, (origin, stamp, text) in enumerate(lines, 1):
+            self._number = number
             if text.startswith(JSON_START):
                 self._read_json(self._writers.get(origin) or self._writer(origin), stamp, text.rstrip())
             else:
                 self._read_text(origin, stamp, text)
+
         for writer in self._writers.values():
             self._add_undated(writer)
             self._add_crash(writer)
@@ -179,53 +210,62 @@ class _Parser:
         self._unreadable += len(unwrapper.split)
         return self._files(remarks) or [self._refusal(remarks - {_REVERSED}, sample, is_export=unwrapper.is_export)]
 
+    # The result
+
     def _files(self, remarks: set[str]) -> list[LogFile]:
         writers = {origin: writer for origin, writer in self._writers.items() if writer.is_etcd}
-        named = {origin: writers[origin].total for origin in writers if all(map(_RUNS_ETCD.search, origin.programs))}
-        if named.get(Origin()) == 1 < len(named):  # a line has lost its envelope, as the first one of a cut file can
-            self._unreadable += writers.pop(Origin()).total
-        other_lines = self._number - sum(writer.total for writer in writers.values())
+        named_etcd = {origin: writers[origin] for origin in writers if all(map(_RUNS_ETCD.search, origin.programs))}
+        bare_writer = named_etcd.get(Origin())
+        if bare_writer is not None and bare_writer.total == 1 and len(named_etcd) > 1:
+            # A line has lost its envelope, as the first one of a cut file can.
+            del writers[Origin()]
+            self._unreadable += 1
+
         # etcd can run under any name. Then it has more than a few lines, and is another member or has most lines.
-        quoted = max([min(_MAX_QUOTED, other_lines), *named.values()])
-        known = {member for origin in named for member in self._writers[origin].member_ids()}
-        short = {origin: writer for origin, writer in writers.items() if origin not in named and writer.total <= quoted}
-        others = [key for key, writer in short.items() if writer.total <= _MAX_QUOTED or writer.member_ids() <= known]
-        if others:
-            remarks.add(f"Lines from {_programs(others)} only seem to quote etcd. To use them, open them on their own.")
-        pod = "".join(_POD.findall(self._name))
-        files = [
-            LogFile(
-                name=self._name,
-                host=safe_text(origin.host or pod),
-                lines=tuple(sorted(writer.lines, key=lambda line: line.number)),
-                seconds=tuple(joined_ranges(writer.seconds, MAX_RANGES)),
-                total=writer.total,
-                unreadable=writer.unreadable,
-                remark=" ".join(sorted(writer.remarks | remarks)),
-                layout=POD if pod or origin.is_pod else layout_of("".join(origin.programs[-1:])),
-                warnings=tuple(writer.tally.bursts),
-            )
-            for origin, writer in writers.items()
-            if origin not in others
-        ]
-        return [replace(file, unreadable=file.unreadable + self._unreadable) for file in files[:1]] + files[1:]
+        other_lines = self._number - sum(writer.total for writer in writers.values())
+        max_quoted = max([min(_MAX_QUOTED, other_lines), *(writer.total for writer in named_etcd.values())])
+        member_ids = {member for writer in named_etcd.values() for member in writer.member_ids()}
+        quoters = []
+        for origin, writer in writers.items():
+            is_suspect = origin not in named_etcd and writer.total <= max_quoted
+            if is_suspect and (writer.total <= _MAX_QUOTED or writer.member_ids() <= member_ids):
+                quoters.append(origin)
+        if quoters:
+            programs = _programs(quoters)
+            remarks.add(f"Lines from {programs} only seem to quote etcd. To use them, open them on their own.")
+
+        files = [self._file(origin, writer, remarks) for origin, writer in writers.items() if origin not in quoters]
+        if files:
+            files[0] = replace(files[0], unreadable=files[0].unreadable + self._unreadable)
+        return files
+
+    def _file(self, origin: Origin, writer: _Writer, remarks: set[str]) -> LogFile:
+        match = _POD.search(self._name)
+        pod = match[1] if match else ""
+        layout = POD if pod or origin.is_pod else layout_of(origin.program)
+        return LogFile(
+            name=self._name,
+            host=safe_text(origin.host or pod),
+            lines=tuple(sorted(writer.lines, key=lambda line: line.number)),
+            seconds=tuple(joined_ranges(writer.seconds, MAX_RANGES)),
+            total=writer.total,
+            unreadable=writer.unreadable,
+            remark=" ".join(sorted(writer.remarks | remarks)),
+            layout=layout,
+            warnings=tuple(writer.tally.bursts),
+        )
 
     def _refusal(self, remarks: set[str], sample: list[Unwrapped], *, is_export: bool) -> LogFile:
         remarks = remarks.union(*(writer.remarks for writer in self._writers.values()))
-        if any(writer.unreadable and not writer.total for writer in self._writers.values()):
-            remarks = remarks or {_ALL_DAMAGED}
+        is_all_damaged = any(writer.unreadable and not writer.total for writer in self._writers.values())
+        if is_all_damaged and not remarks:
+            remarks = {_ALL_DAMAGED}
+
         programs = _programs(origin for origin, _, _ in sample) or "an unknown program"
-        found = _EXPORT if is_export else f"text from {programs}, but no line that begins like one of etcd"
-        return LogFile(
-            name=self._name,
-            host="",
-            lines=(),
-            seconds=(),
-            total=0,
-            unreadable=0,
-            remark=" ".join(sorted(remarks)),
-            found=found,
-        )
+        content = _EXPORT if is_export else f"text from {programs}, but no line that begins like one of etcd"
+        return LogFile.without_log(self._name, remark=" ".join(sorted(remarks)), found=content)
+
+    # Counting and keeping lines
 
     def _writer(self, origin: Origin) -> _Writer:
         if writer := self._writers.get(origin):
@@ -242,8 +282,8 @@ class _Parser:
                 writer.remarks.add(_PAGED)
             else:
                 fields = _decode(text)
-            written = fields["ts"]
-            at_s = datetime.fromisoformat(written).timestamp() if isinstance(written, str) else written
+            timestamp = fields["ts"]
+            at_s = datetime.fromisoformat(timestamp).timestamp() if isinstance(timestamp, str) else timestamp
             self._add(writer, stamp, at_s, fields, len(text))
         except (ValueError, KeyError, TypeError, OverflowError, OSError, RecursionError):
             writer.unreadable += 1
@@ -257,45 +297,52 @@ class _Parser:
         level = fields["level"]
         if not (_FIRST_S < at_s < _LAST_S and isinstance(message, str) and isinstance(level, str)):
             raise ValueError
+
         self._add_crash(writer)
         kind = kind_of(message, level)
         stack = str(fields.get("stacktrace", ""))
         if message == "retrying of unary invoker failed" or ("main.main" in stack and not _RUNS_ETCD.search(stack)):
             return  # etcd's client, as in the API server of k3s, or another program with the same logger
+
         if not writer.is_etcd:
             writer.is_etcd = _is_etcd(message, str(fields.get("caller")))
         second = int(at_s)
         if message == "starting an etcd server":
             writer.is_on_copy = str(fields.get("data-dir")).endswith("/etcd-tmp")
+
         if kind is None or (writer.is_on_copy and level not in FATAL_LEVELS):
             pass
-        elif kind.rank is None or length > _MAX_FLOOD_LINE:
-            if kind.rank is None:
-                self._end_floods()  # so that lines stay before or after an event
+        elif kind.rank is None:
+            self._end_floods()  # so that lines stay before or after an event
+            self._keep(writer, self._number, at_s, fields)
+        elif length > _MAX_FLOOD_LINE:
             self._keep(writer, self._number, at_s, fields)
         else:
-            same, badness = kind.rank(fields)
+            subject, badness = kind.rank(fields)
             window = second // writer.windows.get(kind, 1)
-            key = (writer, kind, same)
+            key = (writer, kind, subject)
             flood = self._floods.get(key)
             if flood is not None and flood.window == window:
                 flood.count += 1
                 flood.last_s = at_s
                 if badness > flood.badness:
                     flood.badness = badness
-                    flood.worst = (self._number, at_s, fields)
+                    flood.worst_number = self._number
+                    flood.worst_s = at_s
+                    flood.worst_fields = fields
             else:
-                self._begin_flood(
-                    key,
-                    _Flood(
-                        window=window,
-                        first_s=at_s,
-                        last_s=at_s,
-                        count=1,
-                        badness=badness,
-                        worst=(self._number, at_s, fields),
-                    ),
+                flood = _Flood(
+                    window=window,
+                    first_s=at_s,
+                    last_s=at_s,
+                    count=1,
+                    badness=badness,
+                    worst_number=self._number,
+                    worst_s=at_s,
+                    worst_fields=fields,
                 )
+                self._begin_flood(key, flood)
+
         if second != int(writer.at_s) and not writer.is_on_copy:
             self._add_second(writer, second)
         if (level != "info" or "ts" not in fields) and not writer.is_on_copy:
@@ -309,8 +356,10 @@ class _Parser:
         if seconds and seconds[-1][0] <= second <= seconds[-1][1] + 1:
             seconds[-1] = seconds[-1][0], max(second, seconds[-1][1])
             return
+
         seconds.append((second, second))
-        if len(seconds) > (limit := MAX_RANGES // len(self._writers)) * 2:
+        limit = MAX_RANGES // len(self._writers)
+        if len(seconds) > limit * 2:
             writer.seconds = joined_ranges(seconds, limit)
 
     def _begin_flood(self, key: tuple[_Writer, LineKind, object], flood: _Flood) -> None:
@@ -326,8 +375,9 @@ class _Parser:
         self._floods.clear()
 
     def _keep_flood(self, writer: _Writer, flood: _Flood) -> None:
-        times = flood.first_s, flood.worst[1], flood.last_s
-        self._keep(writer, *flood.worst, flood.count, (_ns(min(times)), _ns(max(times))) if flood.count > 1 else None)
+        times = flood.first_s, flood.worst_s, flood.last_s
+        span_ns = (_ns(min(times)), _ns(max(times))) if flood.count > 1 else None
+        self._keep(writer, flood.worst_number, flood.worst_s, flood.worst_fields, count=flood.count, span_ns=span_ns)
 
     def _keep(
         self,
@@ -338,21 +388,20 @@ class _Parser:
         count: int = 1,
         span_ns: tuple[int, int] | None = None,
     ) -> None:
-        level = scrubbed(fields["level"])
-        message = scrubbed(fields["msg"])
         line = LogLine(
             file=self._name,
             number=number,
             at_ns=_ns(at_s),
-            level=level,
-            msg=message,
+            level=scrubbed(fields["level"]),
+            msg=scrubbed(fields["msg"]),
             fields=kept_fields(fields),
             count=count,
             span_ns=span_ns,
         )
-        if message == "starting an etcd server" and _continues_start(writer, line):
+        if line.msg == "starting an etcd server" and _continues_start(writer, line):
             writer.lines[-1] = replace(writer.lines[-1], fields={**writer.lines[-1].fields, **line.fields})
             return
+
         writer.lines.append(line)
         self._kept += 1
         if self._kept >= MAX_LINES:
@@ -363,11 +412,13 @@ class _Parser:
                 other_writer.windows |= windows
             self._kept = min(sum(len(writer.lines) for writer in writers), MAX_LINES * 3 // 4)
 
+    # Lines that are not JSON
+
     def _read_text(self, origin: Origin, stamp: str, text: str) -> None:
         """Read a line that is not JSON: another format of etcd, a crash, systemd, or other output."""
         has_end = not text.endswith(NO_END)
         text = text.removesuffix(NO_END)
-        program = "".join(origin.programs[-1:])
+        program = origin.program
         try:
             if fields := console_fields(text):
                 at_s = datetime.fromisoformat(fields["ts"]).timestamp()
@@ -397,8 +448,10 @@ class _Parser:
 
     def _add_undated(self, writer: _Writer, later_s: float = 0, later_stamp: str = "") -> None:
         """Add the lines that wait for a year: that of a later line of Raft, or else the most recent one."""
-        waiting, writer.undated, present = writer.undated, [], self._number
-        for number, stamp, fields in waiting:
+        undated_lines = writer.undated
+        writer.undated = []
+        current_number = self._number
+        for number, stamp, fields in undated_lines:
             self._number = number
             if later_s:
                 at_s = later_s - seconds_between(stamp, later_stamp)
@@ -409,53 +462,73 @@ class _Parser:
                 self._add(writer, stamp, at_s, fields, 0)
             except ValueError:
                 writer.unreadable += 1
-        self._number = present
+        self._number = current_number
 
     def _read_about(self, origin: Origin, program: str, stamp: str, text: str) -> None:
         """Keep the first line of a crash, and what systemd or the kernel says about the end of etcd's process."""
         writer = self._writers.get(origin)
+        process_end = None
+        if program in {"systemd", "kernel", ""}:
+            process_end = _UNIT.match(text) or _OUT_OF_MEMORY.match(text)
+
         if _CRASH.match(text):
             level = "panic"
-        elif program in {"systemd", "kernel", ""} and (found := _UNIT.match(text) or _OUT_OF_MEMORY.match(text)):
+        elif process_end:
             level = "systemd"
-            text = text if found.re is _UNIT else found[0]
-            writer = self._writer_named(origin, found[1])
+            writer = self._writer_named(origin, process_end[1])
+            if process_end.re is _OUT_OF_MEMORY:
+                text = process_end[0]
         else:
             if writer and (program or _RUNS_ETCD.search(text)):
                 self._add_crash(writer)
             elif writer and text.lstrip().startswith(("main.", "created by main.")):
                 writer.crash = None  # the stack has reached a main package without passing through etcd
             return
-        if writer:
-            self._add_crash(writer)
-            self._add_undated(writer)  # a start can fail before Raft has written a line
-        if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
-            if level == "panic":
-                writer.crash = self._number, at_s, text
-            else:
-                self._keep(writer, self._number, at_s, {"level": level, "msg": text})
-                writer.tally.add(self._number, at_s, {"level": "warn", "msg": text}, len(self._writers))
+        if writer is None:
+            return
+
+        self._add_crash(writer)
+        self._add_undated(writer)  # a start can fail before Raft has written a line
+        at_s = _time_s(writer, stamp) if writer.is_etcd else 0
+        if not _FIRST_S < at_s < _LAST_S:
+            return
+
+        if level == "panic":
+            writer.crash = _Crash(self._number, at_s, text)
+        else:
+            self._keep(writer, self._number, at_s, {"level": level, "msg": text})
+            writer.tally.add(self._number, at_s, {"level": "warn", "msg": text}, len(self._writers))
 
     def _add_crash(self, writer: _Writer) -> None:
-        if writer.crash:
-            (number, at_s, text), writer.crash = writer.crash, None
-            # Go's runtime repeats the message with which etcd has panicked.
-            if not any(line.level in FATAL_LEVELS and _ns(at_s - 1) <= line.at_ns for line in writer.lines[-1:]):
-                fields = {"level": "panic", "msg": text.removeprefix("panic: ")}
-                writer.tally.add(number, at_s, fields, len(self._writers))
-            self._keep(writer, number, at_s, {"level": "panic", "msg": text})
+        crash = writer.crash
+        if crash is None:
+            return
+        writer.crash = None
+
+        # Go's runtime repeats the message with which etcd has panicked.
+        last = writer.lines[-1] if writer.lines else None
+        is_repeated = last is not None and last.level in FATAL_LEVELS and last.at_ns >= _ns(crash.at_s - 1)
+        if not is_repeated:
+            fields = {"level": "panic", "msg": crash.text.removeprefix("panic: ")}
+            writer.tally.add(crash.number, crash.at_s, fields, len(self._writers))
+        self._keep(writer, crash.number, crash.at_s, {"level": "panic", "msg": crash.text})
 
     def _writer_named(self, origin: Origin, name: str) -> _Writer | None:
         """Return the writer that a unit or process belongs to, if there is no doubt."""
         if writer := self._writers.get(origin._replace(programs=(*origin.programs[:-1], name))):
             return writer
         # The program can have another name than its unit, as k0s has, and `journalctl -o cat` shows none.
-        on_host = [writer for other, writer in self._writers.items() if other[:2] == origin[:2] and writer.is_etcd]
+        on_host = [
+            writer
+            for other, writer in self._writers.items()
+            if other.scope == origin.scope and other.host == origin.host and writer.is_etcd
+        ]
         return on_host[0] if name in _NAMES and len(on_host) == 1 else None
 
 
 def _programs(origins: Iterable[Origin]) -> str:
-    return scrubbed(", ".join(sorted({program for origin in origins for program in origin.programs[:1]})[:5]))
+    outermost_programs = sorted({origin.programs[0] for origin in origins if origin.programs})
+    return scrubbed(", ".join(outermost_programs[:5]))
 
 
 def _is_etcd(message: str, caller: str) -> bool:
@@ -465,13 +538,10 @@ def _is_etcd(message: str, caller: str) -> bool:
 
 def _continues_start(writer: _Writer, line: LogLine) -> bool:
     """Return whether a line adds a setting to the line before: the old text format has a line for each."""
-    last = writer.lines[-1] if writer.lines else None
-    return (
-        last is not None
-        and last.msg == line.msg
-        and len(line.fields) == 1
-        and not line.fields.keys() & last.fields.keys()
-    )
+    if not writer.lines:
+        return False
+    last = writer.lines[-1]
+    return last.msg == line.msg and len(line.fields) == 1 and line.fields.keys().isdisjoint(last.fields)
 
 
 def _time_s(writer: _Writer, stamp: str) -> float:
@@ -481,7 +551,8 @@ def _time_s(writer: _Writer, stamp: str) -> float:
         if not writer.at_s:
             return 0
         # syslog's time has no year and no zone, so it is taken relative to etcd's last line.
-        at_s = (writer.at_s if "." in stamp else int(writer.at_s)) + seconds_between(writer.stamp, stamp)
+        last_s = writer.at_s if "." in stamp else int(writer.at_s)
+        at_s = last_s + seconds_between(writer.stamp, stamp)
     return _not_before_last(writer, at_s)
 
 
@@ -490,15 +561,15 @@ def _not_before_last(writer: _Writer, at_s: float) -> float:
     return writer.at_s if 0 < writer.at_s - at_s < 1 else at_s
 
 
-def _old_time_s(writer: _Writer, written: str, stamp: str) -> float:
+def _old_time_s(writer: _Writer, own_time: str, stamp: str) -> float:
     """Return the time of a line in the old text format, with the zone and the precision of its envelope."""
-    at_s = datetime.fromisoformat(written).replace(tzinfo=UTC).timestamp()
+    at_s = datetime.fromisoformat(own_time).replace(tzinfo=UTC).timestamp()
     outer_s = stamp_s(stamp)
     if outer_s is None:
         writer.remarks.add(_NO_ZONE)
     else:
         at_s += round((outer_s - at_s) / _ZONE_STEP_S) * _ZONE_STEP_S
-    if "." in written:
+    if "." in own_time:
         return at_s
     if outer_s is not None and "." in stamp:
         return outer_s

@@ -9,7 +9,7 @@ from helios_desktop.etcd.logs.parse.messages import FIELDS, Fields
 MAX_TEXT: Final = 600
 _MAX_ITEMS: Final = 16
 _MAX_PER_LINE: Final = 2500
-"""The characters of all fields, each of which counts as at least `_FIELD_SIZE`."""
+"""The limit for the characters of all fields, each of which counts as at least `_FIELD_SIZE`."""
 _FIELD_SIZE: Final = 50
 
 # Kubernetes' second segment is the type of the resource. Elsewhere it can be a user or a token.
@@ -73,7 +73,9 @@ def _scrubbed(text: str) -> str:
 
 def safe_text(text: str) -> str:
     """Return the text with a space for each character that is not printable."""
-    return text if text.isprintable() else "".join(character if character.isprintable() else " " for character in text)
+    if text.isprintable():
+        return text
+    return "".join(character if character.isprintable() else " " for character in text)
 
 
 def kept_fields(fields: Fields) -> dict[str, str | int | float]:
@@ -84,19 +86,20 @@ def kept_fields(fields: Fields) -> dict[str, str | int | float]:
         if name not in FIELDS or room <= 0:
             continue
         if isinstance(value, str):
-            kept[name] = text = scrubbed(value)
+            kept[name] = scrubbed(value)
         elif isinstance(value, bool):
-            kept[name] = text = str(value).lower()
+            kept[name] = str(value).lower()
         elif isinstance(value, (int, float)) and abs(value) < 2**63:
             kept[name] = value
-            text = ""
         elif isinstance(value, list):
-            kept[name] = text = ",".join(scrubbed(str(item)) for item in value[:_MAX_ITEMS])[:MAX_TEXT]
+            kept[name] = ",".join(scrubbed(str(item)) for item in value[:_MAX_ITEMS])[:MAX_TEXT]
         else:
             continue
-        room -= max(len(text), _FIELD_SIZE)
+        room -= max(len(str(kept[name])), _FIELD_SIZE)
+
     request = fields.get("request") or fields.get("request content")
-    if isinstance(request, str) and (key := _KEY.search(request)) and (prefix := key_prefix(key[1])):
+    key = _KEY.search(request) if isinstance(request, str) else None
+    if key and (prefix := key_prefix(key[1])):
         kept["key"] = prefix
     if response := _RESPONSE.fullmatch(str(fields.get("response", ""))):
         kept["response size"] = int(response[1])

@@ -49,46 +49,52 @@ class Tally:
         message = fields["msg"]
         if level == "info" and _TROUBLE.search(message):
             level = "warn"  # etcd 3.4 leaves the level to the journal
+
         if level == "warn" and message in _REQUESTS and "error" not in fields:  # most lines of a large log
             key: object = message
             took = str(fields.get(_REQUESTS[message]))
             error = ""
-            own = ""
+            member = ""
             peer = ""
         else:
-            error = str(fields.get("error") or "")
-            own = str(fields.get("local-member-id", ""))[:16]
-            text = f"{message[:MAX_TEXT]}: {error[:MAX_TEXT]}"
-            if (level != "warn" and level not in SEVERE) or (level in {"warn", "error"} and ROUTINE.match(text)):
+            if level != "warn" and level not in SEVERE:
                 return
+            error = str(fields.get("error") or "")
+            text = f"{message[:MAX_TEXT]}: {error[:MAX_TEXT]}"
+            if level in {"warn", "error"} and ROUTINE.match(text):
+                return
+            member = str(fields.get("local-member-id", ""))[:16]
             peer = _value(fields, _PEERS, _PEER)[:16]
             took = _value(fields, _DURATIONS, _TOOK)
-            key = level, own, peer, _NUMBER.sub("", text)
+            key = level, member, peer, _NUMBER.sub("", text)
+
         burst = self._open.get(key)
         if burst is None or not -_PAUSE_S < at_s - burst.last_s < _PAUSE_S:
             if len(self.bursts) * writers >= MAX_BURSTS:
                 self.bursts = condensed(self.bursts, MAX_BURSTS // writers // 2)
                 self._open = {}
-            message, error, own, peer = map(scrubbed, (message, error, own, peer))
-            burst = self._open[key] = Burst(
+            burst = Burst(
                 level=level,
-                message=message,
-                error=error,
-                member=own,
-                peer=peer,
+                message=scrubbed(message),
+                error=scrubbed(error),
+                member=scrubbed(member),
+                peer=scrubbed(peer),
                 first_number=number,
                 last_number=number,
                 first_s=at_s,
                 last_s=at_s,
             )
+            self._open[key] = burst
             self.bursts.append(burst)
+
         burst.count += 1
         burst.last_number = number
         if at_s > burst.last_s:
             burst.last_s = at_s
         elif at_s < burst.first_s:
             burst.first_s = at_s
-        if burst.worst_ns < (took_ns := rough_duration_ns(took)) < 2**62:
+        took_ns = rough_duration_ns(took)
+        if burst.worst_ns < took_ns < 2**62:
             burst.worst_ns = round(took_ns)
 
 
@@ -96,7 +102,8 @@ def _value(fields: Fields, names: Sequence[str], in_message: re.Pattern[str]) ->
     for name in names:
         if name in fields:
             return str(fields[name])
-    return found[1] if (found := in_message.search(fields["msg"], 0, MAX_TEXT)) else ""
+    match = in_message.search(fields["msg"], 0, MAX_TEXT)
+    return match[1] if match else ""
 
 
 def similar(bursts: Iterable[Burst], limit: int) -> list[list[Burst]]:
@@ -108,18 +115,23 @@ def similar(bursts: Iterable[Burst], limit: int) -> list[list[Burst]]:
     groups: dict[tuple[str, ...], list[Burst]] = defaultdict(list)
     for burst in bursts:
         groups[shape(burst.message), shape(burst.error), burst.level, burst.member, burst.peer].append(burst)
-    places = Counter[str]()
-    turns = {}
-    for key, (first, *_) in groups.items():
-        places[key[0]] += 1
-        turns[key] = first.message == _OTHERS, places[key[0]], first.message not in MESSAGES, first.level == "warn"
-    ordered = [groups[key] for key in sorted(groups, key=turns.__getitem__)]
+
+    groups_per_message = Counter[str]()
+    ranks = {}
+    for key, group in groups.items():
+        message = group[0].message
+        groups_per_message[shape(message)] += 1
+        place = groups_per_message[shape(message)]
+        ranks[key] = message == _OTHERS, place, message not in MESSAGES, group[0].level == "warn"
+    by_rank = [groups[key] for key in sorted(groups, key=lambda key: ranks[key])]
+
+    top_groups = sorted(by_rank[: limit - 1], key=lambda group: _order(group[0]))
     rest = [
         replace(burst, level="warn", message=_OTHERS, error="", member="", peer="")
-        for group in ordered[limit - 1 :]
+        for group in by_rank[limit - 1 :]
         for burst in group
     ]
-    return sorted(ordered[: limit - 1], key=lambda group: _order(group[0])) + ([rest] if rest else [])
+    return [*top_groups, rest] if rest else top_groups
 
 
 def _order(burst: Burst) -> tuple[object, ...]:
@@ -144,5 +156,8 @@ def condensed(bursts: Iterable[Burst], limit: int) -> list[Burst]:
     """Return at most `limit` bursts with the same counts. Those of the most frequent messages are merged first."""
     groups = similar(bursts, max(1, limit // 2))
     share = fair_share(map(len, groups), limit)
-    steps = ((group, math.ceil(len(group) / share)) for group in groups)
-    return [merged(group[at : at + step]) for group, step in steps for at in range(0, len(group), step)]
+    merged_bursts: list[Burst] = []
+    for group in groups:
+        step = math.ceil(len(group) / share)
+        merged_bursts += (merged(group[start : start + step]) for start in range(0, len(group), step))
+    return merged_bursts

@@ -124,25 +124,29 @@ def old_fields(text: str) -> dict[str, Any] | None:
 
     Its `ts` has no time zone. For a line of Raft, it has only whole seconds.
     """
-    if not (found := _OLD.match(text)):
+    if not (match := _OLD.match(text)):
         return None
-    raft_time, raft_level, time, level, package = found.groups("")
+    raft_time, raft_level, time, level, package = match.groups("")
+
     # The texts about authentication contain users and tokens.
-    message = (
-        "authentication"
-        if package == "auth" and not text.endswith(" cryptographically signed")
-        else text[found.end() :].rstrip()
-    )
+    if package == "auth" and not text.endswith(" cryptographically signed"):
+        message = "authentication"
+    else:
+        message = text[match.end() :].rstrip()
+
     fields = {"level": _LEVELS.get(level or raft_level, "info"), "ts": time or raft_time.replace("/", "-")}
     fields |= {"caller": f"{package or 'raft'}/", "msg": message}
-    return fields if raft_time or package == "raft" else fields | (_translated(message) or {})
+    if raft_time or package == "raft":
+        return fields
+    return fields | (_translated(message) or {})
 
 
 def journal_fields(text: str) -> dict[str, Any] | None:
     """Return the fields of a line of etcd 3.4 whose time and level are the journal's, or None if it does not matter."""
     if _OLD_FATAL.match(text):
         return {"level": "fatal", "caller": "etcdserver/", "msg": text}
-    return (fields := _translated(text)) and fields | {"level": "info"}
+    fields = _translated(text)
+    return None if fields is None else fields | {"level": "info"}
 
 
 def _translated(message: str) -> dict[str, Any] | None:

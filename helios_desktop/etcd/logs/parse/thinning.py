@@ -15,6 +15,7 @@ from helios_protocol.timestamps import NS
 
 _OTHER: Final = LineKind()
 _Ranked = tuple[object, float, LogLine]
+"""What similar lines have in common, how bad this line is, and the line."""
 
 
 def fair_share(sizes: Iterable[int], limit: int) -> int:
@@ -34,10 +35,12 @@ def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[Lo
     Returns for each log its lines in order, and for each kind that was merged the seconds per line.
     """
     by_kind = [_by_kind(lines) for lines in logs]
-    events = [len(ranked) for kinds in by_kind for kind, ranked in kinds.items() if not kind.rank]
-    floods = [len(ranked) for kinds in by_kind for kind, ranked in kinds.items() if kind.rank]
+    counts = [(kind, len(ranked)) for kinds in by_kind for kind, ranked in kinds.items()]
+    events = [count for kind, count in counts if not kind.rank]
+    floods = [count for kind, count in counts if kind.rank]
     flood_share = fair_share(floods, max(limit - sum(events), limit // 4))
     event_share = fair_share(events, limit - limit // 4)
+
     results = []
     for kinds in by_kind:
         kept: list[LogLine] = []
@@ -58,7 +61,8 @@ def _by_kind(lines: Sequence[LogLine]) -> dict[LineKind, list[_Ranked]]:
     roles = 0
     for line in sorted(lines, key=lambda line: line.number):
         kind = kind_of(line.msg, line.level) or _OTHER
-        roles += kind is ROLE
+        if kind is ROLE:
+            roles += 1
         if kind is CAMPAIGN:
             # Campaigns are only merged if the member did not follow or lead between them.
             kinds[kind].append(((roles, line.msg.rpartition(" ")[0]), 0, line))
