@@ -6,6 +6,7 @@ the outages, and `symptoms.py` and `alarms.py` add what single lines show.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final
 
 from msgspec.structs import replace
@@ -30,7 +31,7 @@ from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.clocks import correct_clocks
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, MemberLog, SpanNs, identify
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs, identify
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes
 from helios_desktop.etcd.logs.timeline.members import MemberTimeline, Run
 from helios_protocol.timestamps import NS
@@ -53,10 +54,13 @@ def read_history(files: Sequence[LogFile], known: Mapping[str, str] | None = Non
 def _with_strays(history: LogHistory, histories: Sequence[LogHistory]) -> LogHistory:
     """Add why a member does not come back if it was started with another cluster id. Its log is in that history."""
     names = {member.name for member in history.members if member.covered}
-    faults = (fault for other in histories if other is not history for fault in other.faults)
-    strays = [fault for fault in faults if fault.cause == "wrong_cluster_id" and names.issuperset(fault.members)]
-    own = (fault for fault in history.faults if not (strays and fault.cause == "cluster_ids_differ"))
-    return replace(history, faults=tuple(sorted((*own, *strays), key=lambda fault: fault.since_ns)))
+    other_faults = chain.from_iterable(other.faults for other in histories if other is not history)
+    strays = [fault for fault in other_faults if fault.cause == "wrong_cluster_id" and names.issuperset(fault.members)]
+    if not strays:
+        return history
+
+    faults = [fault for fault in history.faults if fault.cause != "cluster_ids_differ"] + strays
+    return replace(history, faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)))
 
 
 def _history(cluster: ClusterLogs) -> LogHistory:
@@ -67,33 +71,41 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         "Open the logs without that one to compare."
         for name in past.clocks_set_back
     )
+
     stops = Stops(past)
     transitions = find_transitions(past, stops)
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
     outages = [transition.outage for transition in transitions if transition.outage is not None]
     outages += find_interruptions(past, stops, transitions, leader_pauses(past))
     outages.sort(key=lambda outage: outage.began_ns)
+
     faults = _faults(past, stops, transitions, outages)
-    if vague := _merged_times(cluster):
+    if merged_times := _merged_times(cluster):
+        since_ns, until_ns = merged_times
         faults = [
-            replace(fault, is_probable=True) if vague[0] <= fault.since_ns <= vague[1] else fault for fault in faults
+            replace(fault, is_probable=True) if since_ns <= fault.since_ns <= until_ns else fault for fault in faults
         ]
         outages = [
-            replace(outage, is_proved=False) if vague[0] <= outage.began_ns[1] <= vague[1] else outage
+            replace(outage, is_proved=False) if since_ns <= outage.began_ns[1] <= until_ns else outage
             for outage in outages
         ]
         cluster.remarks.append(
             "There are too many elections or restarts to keep each one, so causes and outages are uncertain. "
             "Open a shorter part of the logs for all details."
         )
+
     members = _member_lines(cluster)
     faults += find_symptoms(members, cluster.names)
     for fault, outage in find_alarms(members):
         last_ns = fault.lines[-1].at_ns
         is_watched = any(log.covers(last_ns, past.end_ns - NS) for log in cluster.logs.values())
-        is_known = fault.until_ns is not None or is_watched
-        faults.append(fault if is_known else fault.known_until(last_ns))
-        outages.append(outage if is_known else replace(outage, ended_ns=(last_ns, last_ns), is_end_seen=False))
+        if fault.until_ns is not None or is_watched:
+            faults.append(fault)
+            outages.append(outage)
+        else:
+            faults.append(fault.known_until(last_ns))
+            outages.append(replace(outage, ended_ns=(last_ns, last_ns), is_end_seen=False))
+
     faults += unexplained_faults(past, faults)
     faults = list(_without_symptoms(faults))
     return LogHistory(
@@ -109,9 +121,9 @@ def _history(cluster: ClusterLogs) -> LogHistory:
 def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
     """Yield the faults that are not just what another one looks like."""
     frozen = FaultTimes(fault for fault in faults if fault.cause == "frozen")
-    failing = FaultTimes(
-        fault for fault in faults if fault.is_lost and fault.cause not in {"stopped", "frozen", *_CUT_OFF}
-    )
+    losses = (fault for fault in faults if fault.is_lost)
+    start_failures = FaultTimes(fault for fault in losses if fault.cause not in {"stopped", "frozen", *_CUT_OFF})
+
     for fault in faults:
         since_ns = fault.since_ns
         until_ns = fault.until_ns
@@ -124,7 +136,7 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
         else:
             # A member that cannot start says why, which its peers and its restarts do not.
             is_vague = fault.cause in {"crash_loop", "data_lost", *_CUT_OFF}
-            is_symptom = is_vague and any(failing.overlap(name, since_ns, until_ns) for name in fault.members)
+            is_symptom = is_vague and any(start_failures.overlap(name, since_ns, until_ns) for name in fault.members)
         if not is_symptom:
             yield fault
 
@@ -132,12 +144,11 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
 def _merged_times(cluster: ClusterLogs) -> SpanNs | None:
     """Return the time in which a line stands for several changes of a member, as in a very long log."""
     entries = (entry for log in cluster.logs.values() for entry in log.entries)
-    lines = [
-        entry.line
-        for entry in entries
-        if entry.line.count > 1 and entry.tag in {Tag.START, Tag.LEADER, Tag.ELECTED, Tag.LOST}
-    ]
-    return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
+    changes = (entry.line for entry in entries if entry.tag in {Tag.START, Tag.LEADER, Tag.ELECTED, Tag.LOST})
+    merged_lines = [line for line in changes if line.count > 1]
+    if not merged_lines:
+        return None
+    return min(line.first_ns for line in merged_lines), max(line.last_ns for line in merged_lines)
 
 
 def _faults(
@@ -151,53 +162,59 @@ def _faults(
 
 def _member_lines(cluster: ClusterLogs) -> list[MemberLines]:
     """Return the lines per name. A member that replaced another ends the faults of that one."""
-    lines: dict[str, list[LogLine]] = {}
+    lines_by_name: dict[str, list[LogLine]] = {}
     for log in cluster.logs.values():
-        lines.setdefault(log.name, []).extend(log.lines)
+        lines_by_name.setdefault(log.name, []).extend(log.lines)
     end_ns = max(log.covered[-1][1] for log in cluster.logs.values())
-    return [MemberLines(name, sorted(own, key=lambda line: line.at_ns), end_ns) for name, own in lines.items() if own]
+    return [
+        MemberLines(name, sorted(lines, key=lambda line: line.at_ns), end_ns)
+        for name, lines in lines_by_name.items()
+        if lines
+    ]
 
 
 def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
     """Yield one member per name. A member that replaced another continues its history."""
-    ids: dict[str, list[str]] = {}
-    for member, name in cluster.names.items():
-        ids.setdefault(name, []).append(member)
-    for name, members in sorted(ids.items()):
-        logs = sorted(
-            (cluster.logs[member] for member in members if member in cluster.logs), key=lambda log: log.covered
-        )
-        last = (
-            logs[-1]
-            if logs
-            else MemberLog(member_id=members[-1], name=name, host="", entries=[], covered=[], written=[])
-        )
+    ids_by_name: dict[str, list[str]] = {}
+    for member_id, name in cluster.names.items():
+        ids_by_name.setdefault(name, []).append(member_id)
+
+    for name, ids in sorted(ids_by_name.items()):
+        logs = [cluster.logs[member_id] for member_id in ids if member_id in cluster.logs]
+        if not logs:
+            yield LoggedMember(name, as_id(ids[-1]))
+            continue
+
+        logs.sort(key=lambda log: log.covered)
+        last_log = logs[-1]
         covered = merge_spans((span for log in logs for span in log.covered), 0)
-        yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
+        yield LoggedMember(name, as_id(last_log.member_id), last_log.host, tuple(covered), last_log.offset_ns)
 
 
 def _steps(past: ClusterPast, stops: Stops, timeline: MemberTimeline) -> Iterator[RaftStep]:
     member = timeline.log.member_id
-    ends = {stop.run: stop for stop in stops.by_member[member]}
+    stops_by_run = {stop.run: stop for stop in stops.by_member[member]}
     for run in timeline.runs:
-        changes = [(entry.at_ns, entry, None, "") for entry, _config in run.changes]
-        term = None
-        leader = ""
-        for at_ns, entry, new_term, new_leader in sorted([*run.states, *changes], key=lambda item: item[0]):
-            if new_term is not None:
-                term = new_term
-                leader = new_leader
-            if term is not None:
-                yield _step(past, member, run, at_ns, entry, (term, leader))
-        stop = ends.get(run)
-        if run.states and (stop is not None or run.end is not None or run is not timeline.runs[-1]):
+        # A new member list is a step too, with the term and the leader of the step before it.
+        changes: list[tuple[int, LineEntry, tuple[int, str] | None]]
+        changes = [(state.at_ns, state.entry, (state.term, state.leader)) for state in run.states]
+        changes += ((entry.at_ns, entry, None) for entry, _config in run.changes)
+        term_and_leader = None
+        for at_ns, entry, new_term_and_leader in sorted(changes, key=lambda change: change[0]):
+            term_and_leader = new_term_and_leader or term_and_leader
+            if term_and_leader is not None:
+                yield _step(past, member, run, at_ns, entry, term_and_leader)
+
+        stop = stops_by_run.get(run)
+        has_ended = stop is not None or run.end is not None or run is not timeline.runs[-1]
+        if run.states and has_ended:
             at_ns = run.last_ns
             entry = run.last
             if stop is not None:
                 # If no peer noticed the end, the state is unknown from its last line on.
                 at_ns = stop.ended[0] if stop.ending is ProcessEnd.UNNOTICED else stop.since_ns
                 entry = stop.evidence[0]
-            last_ns = max([run.states[-1][0], *(change[0] for change in changes)])
+            last_ns = max([run.states[-1].at_ns, *(change.at_ns for change, _config in run.changes)])
             yield _step(past, member, run, max(at_ns, last_ns), run.end or entry, None)
 
 
@@ -210,13 +227,13 @@ def _step(
         role = Role.UNKNOWN
     elif leader == member:
         role = Role.LEADER
+    elif member in config.learners:
+        role = Role.LEARNER
+    elif leader:
+        role = Role.FOLLOWER
     else:
-        if member in config.learners:
-            role = Role.LEARNER
-        elif leader:
-            role = Role.FOLLOWER
-        else:
-            role = Role.CANDIDATE
+        role = Role.CANDIDATE
+
     return RaftStep(
         at_ns=at_ns,
         member=past.name(member),

@@ -56,28 +56,33 @@ class _Change(NamedTuple):
 
 def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observation]:
     """Yield the observations in the order of time; none if no member has a log. For `layout`, see `LogFile`."""
-    logged = [member for member in history.members if member.covered]
-    if not logged:
+    logged_members = [member for member in history.members if member.covered]
+    if not logged_members:
         return
-    first_ns = min(member.covered[0][0] for member in logged)
-    last_ns = max(member.covered[-1][1] for member in logged)
-    writers = _Writers(history, logged[0].name)
+
+    first_ns = min(member.covered[0][0] for member in logged_members)
+    last_ns = max(member.covered[-1][1] for member in logged_members)
+    writers = _Writers(history, logged_members[0].name)
     changes = [*_state_changes(history, last_ns), *_condition_changes(history, writers)]
     changes.sort(key=lambda change: (change.at_ns, change.order))
-    first_ns = min([first_ns, *(change.at_ns for change in changes[:1])])
-    first = next((step for step in history.steps if step.members), None)
-    opening = Conclusion(history.cluster_id, _listed(history, first), layout=layout)
-    for member in logged:
+    if changes:
+        first_ns = min(first_ns, changes[0].at_ns)
+
+    first_step = next((step for step in history.steps if step.members), None)
+    opening = Conclusion(history.cluster_id, _listed(history, first_step), layout=layout)
+    for member in logged_members:
         yield connection_observation(member.name, 1, first_ns, ConnectionChange(Phase.LIVE, source=NAME))
         yield _observation(member.name, first_ns, None, opening)
+
     at_ns = None
     calm_ns = last_ns
-    for at_ns, together in groupby(changes, key=lambda change: change.at_ns):
+    for at_ns, simultaneous in groupby(changes, key=lambda change: change.at_ns):
         if calm_ns < min(at_ns, last_ns):
             yield tick(calm_ns)
         calm_ns = at_ns + CALM_NS
-        yield from (_observation(change.member, at_ns, change.line, change.conclusion) for change in together)
+        yield from (_observation(change.member, at_ns, change.line, change.conclusion) for change in simultaneous)
         yield tick(at_ns)
+
     if calm_ns < last_ns:
         yield tick(calm_ns)
     if at_ns is None or at_ns < last_ns:
@@ -85,46 +90,44 @@ def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observati
 
 
 def _observation(member: str, at_ns: int, line: LogLine | None, conclusion: Conclusion | None) -> Observation:
-    text: dict[str, object] = {}
+    fields: dict[str, object] = {}
     if line is not None:
-        text = {"level": line.level, "ts": format_timestamp(line.at_ns), "msg": line.msg, **line.fields}
+        fields = {"level": line.level, "ts": format_timestamp(line.at_ns), "msg": line.msg, **line.fields}
     if conclusion is not None:
-        text["conclusion"] = conclusion
+        fields["conclusion"] = conclusion
     source = "" if line is None else safe_name(f"{line.file[-150:]}:{line.number}")
     return Observation(
-        observer=member, epoch=1, received_ns=at_ns, kind=Kind.LOG, text=_encode(text).decode(), source=source
+        observer=member, epoch=1, received_ns=at_ns, kind=Kind.LOG, text=_encode(fields).decode(), source=source
     )
 
 
 def _listed(history: LogHistory, step: RaftStep | None) -> tuple[ListedMember, ...]:
     """Return the members that a step knows, or else all that the logs mention."""
-    known = {member.name: member for member in history.members}
-    listed = []
-    for name in sorted(known if step is None else step.members):
-        host, member_id = (known[name].host, known[name].member_id) if name in known else ("", "")
+    by_name = {member.name: member for member in history.members}
+    names = by_name.keys() if step is None else step.members
+    members = []
+    for name in sorted(names):
+        member = by_name.get(name)
+        address = f"{member.host}:" if member and member.host else ""
+        member_id = member.member_id if member else ""
         is_learner = step is not None and name in step.learners
-        listed.append(ListedMember(name, host and f"{host}:", member_id, is_learner))
-    return tuple(listed)
+        members.append(ListedMember(name, address, member_id, is_learner))
+    return tuple(members)
 
 
 def _state_changes(history: LogHistory, last_ns: int) -> Iterator[_Change]:
-    lists: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {}
+    last_lists: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {}
     for step in history.steps:
-        is_new = bool(step.members) and lists.get(step.member) != (step.members, step.learners)
-        lists[step.member] = step.members, step.learners
+        is_new = bool(step.members) and last_lists.get(step.member) != (step.members, step.learners)
+        last_lists[step.member] = step.members, step.learners
         state = State(step.role, step.term, step.leader, step.version)
-        said = Conclusion(members=_listed(history, step) if is_new else (), state=state)
-        yield _Change(step.at_ns, _Order.STATE, step.member, step.line, said)
+        conclusion = Conclusion(members=_listed(history, step) if is_new else (), state=state)
+        yield _Change(step.at_ns, _Order.STATE, step.member, step.line, conclusion)
+
     for member in history.members:
         for _since_ns, until_ns in member.covered:
             if until_ns < last_ns:
-                yield _Change(
-                    at_ns=until_ns,
-                    order=_Order.LOG_ENDS,
-                    member=member.name,
-                    line=None,
-                    conclusion=Conclusion(log_ends=True),
-                )
+                yield _Change(until_ns, _Order.LOG_ENDS, member.name, line=None, conclusion=Conclusion(log_ends=True))
 
 
 class _Writers:
@@ -141,8 +144,10 @@ class _Writers:
 
     def member(self, line: LogLine | None, suspects: Sequence[str] = ()) -> str:
         """Return the member that wrote a line. If its file has several members, one of `suspects` is preferred."""
-        names = sorted(self._by_file.get("" if line is None else line.file, ())) or list(self._offsets_ns)
-        return next((name for name in names if name in suspects), names[0] if line else self.default)
+        file = "" if line is None else line.file
+        names = sorted(self._by_file.get(file, ())) or list(self._offsets_ns)
+        fallback = self.default if line is None else names[0]
+        return next((name for name in names if name in suspects), fallback)
 
     def evidence(self, line: LogLine, suspects: Sequence[str] = ()) -> Observation:
         """Return a line as an observation, at its time by the common clock."""
@@ -162,10 +167,11 @@ class _Writers:
 
 def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Change]:
     elections = {fault.since_ns: fault for fault in history.faults if fault.cause == "leader_change"}
-    found: list[tuple[LoggedFault, Outage | None]] = [(fault, None) for fault in history.faults]
-    found += (_outage_fault(outage, elections, writers) for outage in history.outages)
-    for number, (fault, outage) in enumerate(found, 1):
-        line = next(iter(fault.lines), None)
+    faults: list[tuple[LoggedFault, Outage | None]] = [(fault, None) for fault in history.faults]
+    faults += (_outage_fault(outage, elections, writers) for outage in history.outages)
+
+    for number, (fault, outage) in enumerate(faults, 1):
+        line = fault.lines[0] if fault.lines else None
         member = writers.member(line, fault.members)
         condition = ProvedCondition(
             cause=fault.cause,
@@ -181,32 +187,15 @@ def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Chan
             is_lost=fault.is_lost,
             outage=outage,
         )
-        yield _Change(
-            at_ns=fault.since_ns,
-            order=_Order.BEGINS,
-            member=member,
-            line=line,
-            conclusion=Conclusion(begins=condition, number=number),
-        )
+        yield _Change(fault.since_ns, _Order.BEGINS, member, line, Conclusion(begins=condition, number=number))
         if fault.until_ns is not None:
             until_ns = max(fault.until_ns, fault.since_ns + _MOMENT_NS)
-            yield _Change(
-                at_ns=until_ns,
-                order=_Order.ENDS,
-                member=member,
-                line=None,
-                conclusion=Conclusion(ends=True, number=number),
-            )
+            yield _Change(until_ns, _Order.ENDS, member, line=None, conclusion=Conclusion(ends=True, number=number))
+
     # An outage needs a tick at its end while it is still a condition.
     for logged in history.outages:
         if logged.ended_ns is not None:
-            yield _Change(
-                at_ns=max(logged.ended_ns),
-                order=_Order.STATE,
-                member=writers.default,
-                line=None,
-                conclusion=Conclusion(),
-            )
+            yield _Change(max(logged.ended_ns), _Order.STATE, writers.default, line=None, conclusion=Conclusion())
 
 
 def _severity(fault: LoggedFault, outage: Outage | None) -> Severity:
@@ -235,6 +224,7 @@ def _outage_fault(
         is_refused=logged.is_refused,
         is_begin_seen=logged.is_end_seen,  # either makes its duration a lower bound
     )
+
     until_ns = None if ended_ns is None else max(ended_ns, since_ns) + 1
     lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns[0], ended_ns)
     fault = LoggedFault(

@@ -98,27 +98,32 @@ def _read(
     if observation.kind is not Kind.LOG:
         return Reading(memory, report)
     try:
-        said = _decode(upgraded_outages(observation.text.encode(errors="replace"))).conclusion
+        conclusion = _decode(upgraded_outages(observation.text.encode(errors="replace"))).conclusion
     except DECODE_ERRORS:
         return Reading(memory, report, is_malformed=True)
-    if said.begins is not None and not (_is_plausible(said.begins) and len(report.conditions) < _MAX_CONDITIONS):
+    condition = conclusion.begins
+    if condition is not None and not (_is_plausible(condition) and len(report.conditions) < _MAX_CONDITIONS):
         return Reading(memory, report, is_malformed=True)
+
     if report.node is None:
-        report = replace(report, node=observation.observer, cluster_id=said.cluster_id)
-    if said.members:
-        report = replace(report, members=Sourced(said.members, observation))
-    is_status_withdrawn = said.log_ends and report.status is not None
-    if said.log_ends:
+        report = replace(report, node=observation.observer, cluster_id=conclusion.cluster_id)
+    if conclusion.members:
+        report = replace(report, members=Sourced(conclusion.members, observation))
+    is_status_withdrawn = conclusion.log_ends and report.status is not None
+    if conclusion.log_ends:
         report = replace(report, status=None, statuses=(), role=None, term=None)
-    if said.state is not None:
-        memory, report = _with_state(memory, report, said.state, observation)
-    if said.begins is not None or said.ends:
+    if conclusion.state is not None:
+        memory, report = _with_state(memory, report, conclusion.state, observation)
+
+    if condition is not None or conclusion.ends:
         conditions = dict(zip(memory.numbers, report.conditions, strict=False))
-        conditions.pop(said.number, None)
-        conditions |= {} if said.begins is None else {said.number: said.begins}
+        conditions.pop(conclusion.number, None)
+        if condition is not None:
+            conditions[conclusion.number] = condition
         memory = replace(memory, numbers=tuple(conditions))
         report = replace(report, conditions=tuple(conditions.values()))
-    capabilities = replace(CAPABILITIES, layout=said.layout) if said.layout else None
+
+    capabilities = replace(CAPABILITIES, layout=conclusion.layout) if conclusion.layout else None
     return Reading(memory, report, capabilities, is_status_withdrawn=is_status_withdrawn)
 
 

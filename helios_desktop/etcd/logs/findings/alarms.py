@@ -20,7 +20,12 @@ _QUIET_NS: Final = 60 * NS
 
 
 class _Alarm(NamedTuple):
-    """raising: the messages that come just before it; errors: those of the writes that it refuses."""
+    """One kind of etcd's alarms.
+
+    Attributes:
+        raising: The messages that come just before it.
+        errors: The errors of the writes that it refuses.
+    """
 
     name: str
     cause: str
@@ -57,7 +62,11 @@ _ALARMS: Final = (
 
 @dataclass
 class _Episode:
-    """repair: the last line that shows what can end it: a defragmentation, or a start with other settings or data."""
+    """A time in which an alarm was active.
+
+    Attributes:
+        repair: The last line that shows what can end it: a defragmentation, or a start with other settings or data.
+    """
 
     first: LogLine
     last: LogLine
@@ -81,7 +90,9 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
             last_ns = episode.last.at_ns
             text = alarm.text
             next_ns = episodes[number].first.at_ns if number < len(episodes) else end_ns
-            ended_ns = until_ns = None
+
+            until_ns = None
+            ended_ns = None
             if episode.disarmed is not None:
                 until_ns = episode.disarmed.at_ns
                 ended_ns = max(first_ns, until_ns - _APPLY_NS), until_ns + _APPLY_NS
@@ -89,6 +100,7 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
                 until_ns = last_ns
                 ended_ns = (last_ns, next_ns)
                 text += " The log does not say when that was."
+
             last = episode.disarmed or episode.last
             lines = (last,) if last is episode.first else (episode.first, last)
             fault = LoggedFault(
@@ -106,7 +118,9 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
 
 
 def _earliest_ns(members: Sequence[MemberLines], earlier: Sequence[_Episode]) -> int:
-    return earlier[-1].last.at_ns if earlier else min(member.lines[0].at_ns for member in members if member.lines)
+    if earlier:
+        return earlier[-1].last.at_ns
+    return min(member.lines[0].at_ns for member in members if member.lines)
 
 
 def _episodes(alarm: _Alarm, members: Sequence[MemberLines]) -> list[_Episode]:
@@ -117,6 +131,7 @@ def _episodes(alarm: _Alarm, members: Sequence[MemberLines]) -> list[_Episode]:
 
     repairs = (STARTING, "finished defragmenting directory")
     lines = [(line, member) for member in members for line in member.lines if line.msg in repairs or is_about(line)]
+
     episodes: list[_Episode] = []
     present: _Episode | None = None
     behind = set[MemberLines]()
@@ -127,7 +142,9 @@ def _episodes(alarm: _Alarm, members: Sequence[MemberLines]) -> list[_Episode]:
         elif line.msg == "alarm disarmed":
             if present is not None and member not in behind:
                 # A member that was down or cut off logs the same alarm later, when it catches up.
-                present.disarmed, present, behind = line, None, set(members)
+                present.disarmed = line
+                present = None
+                behind = set(members)
             behind.discard(member)
         elif member in behind:
             continue

@@ -27,58 +27,58 @@ def election_faults(
     past: ClusterPast, transitions: list[LeaderTransition], losses: list[LoggedFault]
 ) -> Iterator[LoggedFault]:
     """Yield the transfers, and the elections that no loss of a member explains."""
-    lost = FaultTimes(fault for fault in losses if fault.is_lost)
+    loss_times = FaultTimes(fault for fault in losses if fault.is_lost)
     elections = []
     for transition in transitions:
-        new = transition.old.following
+        old = transition.old
+        new = old.following
         outage = transition.outage
         if new is None or new.elected is None or transition.stop is not None or new.is_forced:
             continue
-        old_name = past.name(transition.old.leader)
+
+        old_name = past.name(old.leader)
         new_name = past.name(new.leader)
         since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
-        detail = f"leadership moved from {old_name} to {new_name}"
-        evidence = [new.stays[0].first]
-        if transition.handover is not None:
+        fault = LoggedFault(
+            cause="leader_change",
+            members=(),
+            since_ns=since_ns,
+            until_ns=new.since_ns,
+            text=f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped.",
+            lines=(new.stays[0].first.line,),
+            detail=f"leadership moved from {old_name} to {new_name}",
+        )
+        if handover := transition.handover:
             text = f"{old_name} handed leadership over to {new_name}."
-            lines = tuple(entry.line for entry in (transition.handover, *evidence))
-            since_ns = min(since_ns, transition.handover.at_ns)
-            yield LoggedFault(
-                cause="leader_change",
-                members=(),
-                since_ns=since_ns,
-                until_ns=new.since_ns,
-                text=text,
-                lines=lines,
-                detail=detail,
-            )
-        elif not lost.overlap("" if _has_lost_quorum(transition.old) else old_name, since_ns, new.since_ns):
-            if past.config(new.leader, new.since_ns).voters == {transition.old.leader}:
-                continue  # a single voter is elected only when it starts
-            evidence += [stay.left for stay in transition.old.last_stays if stay.left][:2]
-            detail = detail if old_name != new_name else f"the members elected {new_name} again"
-            text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
-            if (own := transition.old.own) and own.left and is_deposed(own):
-                text = f"{past.name(own.left.peer)} responded with a higher term, which forced an election."
-            lines = tuple(entry.line for entry in evidence)
-            elections.append(
-                LoggedFault(
-                    cause="leader_change",
-                    members=(),
-                    since_ns=since_ns,
-                    until_ns=new.since_ns,
-                    text=text,
-                    lines=lines,
-                    detail=detail,
-                )
-            )
+            yield replace(fault, since_ns=min(since_ns, handover.at_ns), text=text, lines=(handover.line, *fault.lines))
+            continue
+
+        suspect = "" if _has_lost_quorum(old) else old_name  # "" stands for any member
+        if loss_times.overlap(suspect, since_ns, new.since_ns):
+            continue
+        if past.config(new.leader, new.since_ns).voters == {old.leader}:
+            continue  # a single voter is elected only when it starts
+
+        if old_name == new_name:
+            fault = replace(fault, detail=f"the members elected {new_name} again")
+        if old.own and old.own.left and is_deposed(old.own):
+            text = f"{past.name(old.own.left.peer)} responded with a higher term, which forced an election."
+            fault = replace(fault, text=text)
+        leaving_lines = [stay.left.line for stay in old.last_stays if stay.left]
+        elections.append(replace(fault, lines=(*fault.lines, *leaving_lines[:2])))
     yield from elections
+
     for series in _bursts(elections, FLAPPING_ELECTIONS, FLAPPING_NS, lambda fault: fault.since_ns):
         detail = f"{len(series)} elections"
-        text = f"There were {detail}. No log shows that a leader had stopped."
-        lines = tuple(fault.lines[0] for fault in series[:3])
         yield LoggedFault(
-            "flapping", (), series[0].since_ns, series[-1].until_ns, text, lines, detail=detail, value=len(series)
+            cause="flapping",
+            members=(),
+            since_ns=series[0].since_ns,
+            until_ns=series[-1].until_ns,
+            text=f"There were {detail}. No log shows that a leader had stopped.",
+            lines=tuple(fault.lines[0] for fault in series[:3]),
+            detail=detail,
+            value=len(series),
         )
 
 
@@ -86,21 +86,24 @@ def _has_lost_quorum(leadership: LoggedLeadership) -> bool:
     own = leadership.own
     following = leadership.following
     is_elected_again = following is not None and following.leader == leadership.leader
-    return is_elected_again or (own is not None and own.left is not None and own.left.tag is Tag.STEPPED_DOWN)
+    has_stepped_down = own is not None and own.left is not None and own.left.tag is Tag.STEPPED_DOWN
+    return is_elected_again or has_stepped_down
 
 
 def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops."""
-    for member, own in stops.by_member.items():
-        crashes = [stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop))]
+    for member, own_stops in stops.by_member.items():
+        crashes = [stop for stop in own_stops if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop))]
         for series in _loops(past, crashes):
-            if (count := sum(fault.until_ns is not None for fault in series)) >= CRASH_LOOP_RESTARTS:
+            count = sum(fault.until_ns is not None for fault in series)
+            if count >= CRASH_LOOP_RESTARTS:
+                *earlier, last = series
                 yield replace(
                     series[0],
                     cause="crash_loop",
-                    until_ns=series[-1].until_ns,
-                    text=f"{past.name(member)} was restarted {count} times. {series[-1].text}",
-                    lines=tuple(fault.lines[0] for fault in (series[-1], *series[:-1][:2])),
+                    until_ns=last.until_ns,
+                    text=f"{past.name(member)} was restarted {count} times. {last.text}",
+                    lines=tuple(fault.lines[0] for fault in (last, *earlier[:2])),
                     is_lost=False,
                     is_probable=all(fault.is_probable for fault in series),
                     detail=f"{count} restarts",
@@ -110,10 +113,8 @@ def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
 
 def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[LoggedFault]]:
     """Yield the series of crashes whose restarts are close together, without a long run in between."""
-    for row in in_series(
-        crashes, lambda downtime, following: following.since_ns - downtime.until_ns <= RESTART_PAUSE_NS
-    ):
-        faults = [stop.fault(past) for stop in row]
+    for series in in_series(crashes, lambda crash, following: following.since_ns - crash.until_ns <= RESTART_PAUSE_NS):
+        faults = [crash.fault(past) for crash in series]
         yield from _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
 
 
@@ -130,28 +131,30 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     edits: dict[tuple[Tag, str], LineEntry] = {}
     for edit in sorted((edit for run in runs for edit in run.edits), key=lambda edit: edit.at_ns):
         edits.setdefault((edit.tag, edit.peer), edit)
-    done = {}
+
+    # Adding a member is finished when that member has started.
+    ends_ns = {}
     for (tag, member), edit in edits.items():
         started_ns = past.next_sign_of_life(member, edit.at_ns) if tag is Tag.ADDED else None
-        done[edit.at_ns] = min(started_ns or edit.at_ns, edit.at_ns + PLANNED_NS)
-    for series in in_series(edits.values(), lambda entry, other: other.at_ns - done[entry.at_ns] <= CHANGE_PAUSE_NS):
-        phrases: dict[str, list[str]] = {}
+        ends_ns[edit.at_ns] = min(started_ns or edit.at_ns, edit.at_ns + PLANNED_NS)
+
+    for series in in_series(edits.values(), lambda entry, other: other.at_ns - ends_ns[entry.at_ns] <= CHANGE_PAUSE_NS):
+        names_by_verb: dict[str, list[str]] = {}
         for edit in series:
-            is_learner = edit.tag is Tag.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners
-            phrases.setdefault(edit.tag.name.lower() + (" as a learner" if is_learner else ""), []).append(
-                past.name(edit.peer)
-            )
-        detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())
-        until_ns = max(done[edit.at_ns] for edit in series)
-        lines = tuple(edit.line for edit in series[:5])
+            verb = edit.tag.name.lower()
+            if edit.tag is Tag.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners:
+                verb += " as a learner"
+            names_by_verb.setdefault(verb, []).append(past.name(edit.peer))
+        phrases = (f"{members_text(names)} {verb}" for verb, names in names_by_verb.items())
+
         yield LoggedFault(
             cause="membership_change",
             members=(),
             since_ns=series[0].at_ns,
-            until_ns=until_ns,
+            until_ns=max(ends_ns[edit.at_ns] for edit in series),
             text="The member list was changed.",
-            lines=lines,
-            detail=detail,
+            lines=tuple(edit.line for edit in series[:5]),
+            detail=", ".join(phrases),
         )
 
 
@@ -171,20 +174,21 @@ def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
             text=text,
             lines=(start.line, before.last.line),
         )
+
     for member, timeline in past.timelines.items():
         for run in timeline.runs:
             dropped = sorted(map(past.name, past.config(member, run.since_ns - 1).members - {member}))
             if run.forced is not None and dropped:
                 text = f"{past.name(member)} forced a new cluster. Writes that only the dropped members had are lost."
-                since_ns = run.forced.at_ns
                 yield LoggedFault(
                     cause="forced_cluster",
                     members=tuple(dropped),
-                    since_ns=since_ns,
+                    since_ns=run.forced.at_ns,
                     until_ns=_joined_ns(past, run),
                     text=text,
                     lines=(run.forced.line,),
                 )
+
     for old in past.leaderships:
         new = old.following
         if new is not None and new.own is not None and is_split(past, old, new):
@@ -199,7 +203,7 @@ def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
 
 def _joined_ns(past: ClusterPast, run: Run) -> int | None:
     last_ns = run.last_ns if run.last_ns < past.end_ns - 2 * NS else None
-    return next((at_ns for at_ns, _entry, _term, leader in run.states if leader), last_ns)
+    return next((state.at_ns for state in run.states if state.leader), last_ns)
 
 
 def _bursts(

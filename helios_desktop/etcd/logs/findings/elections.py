@@ -34,67 +34,107 @@ class LeaderTransition:
 
 def find_transitions(past: ClusterPast, stops: Stops) -> list[LeaderTransition]:
     """Return the end of each leadership that the logs show."""
-    found = (_transition(past, stops, leadership) for leadership in past.leaderships)
-    return [transition for transition in found if transition is not None]
+    transitions = (_transition(past, stops, leadership) for leadership in past.leaderships)
+    return [transition for transition in transitions if transition is not None]
 
 
 def _transition(past: ClusterPast, stops: Stops, old: LoggedLeadership) -> LeaderTransition | None:
     new = old.following
     if new is not None and is_split(past, old, new):
         return None
+
     end_ns = NEVER if new is None else new.since_ns
-    joined_ns = max(stay.since_ns for stay in old.stays if stay is old.stays[0] or stay.since_ns <= end_ns)
+    first_stay, *other_stays = old.stays
+    joined_ns = max([first_stay.since_ns, *(stay.since_ns for stay in other_stays if stay.since_ns <= end_ns)])
     stop = stops.during(old.leader, joined_ns + 1, end_ns + DELAY_NS)
     if new is not None and (handover := _handover(past, old, new)):
         return LeaderTransition(old, handover, stop=stop)
+
     outage = _outage(past, stops, old, stop)
-    return None if new is None and outage is None else LeaderTransition(old, None, outage, stop)
+    if new is None and outage is None:
+        return None
+    return LeaderTransition(old, outage=outage, stop=stop)
 
 
 def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downtime | None) -> LoggedOutage | None:
+    """Return the outage with which a leadership ended; None if the logs show none."""
     new = old.following
     end_ns = NEVER if new is None else new.since_ns
     last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
     losses = _losses(past, stops, old, last_ns, end_ns)
-    blocking = max(past.blocking(old.leader, min(span[1], last_ns)) for span in [*losses[-1:], (last_ns, last_ns)])
-    causes = [*_own_account(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
+    blocking = past.blocking(old.leader, last_ns)
+    if losses:
+        blocking = max(blocking, past.blocking(old.leader, min(losses[-1][1], last_ns)))
+    is_quorum_lost = len(losses) >= blocking
     is_elected = new is not None and _is_won(old, new) and (blocking == 1 or _has_voters(past, new))
-    if not causes and not (losses and (is_elected or any(stay.left for stay in old.last_stays))):
-        return None
-    if not causes and new is None and _goes_on(past, old):
-        return None
-    is_orderly = stop is not None and stop.is_orderly and len(losses) < blocking
+
+    # Each of these ends the leadership: what the leader logged, its stop, and the loss that left it without a quorum.
+    causes = list(_own_account(past, old, end_ns))
+    if stop is not None:
+        causes.append(stop.ended)
+    causes += losses[blocking - 1 : blocking]
+    if not causes:
+        is_given_up = is_elected or any(stay.left for stay in old.last_stays)
+        if not losses or not is_given_up or (new is None and _goes_on(past, old)):
+            return None
+    is_orderly = stop is not None and stop.is_orderly and not is_quorum_lost
     if is_orderly and not is_elected and not any(map(has_timed_out, old.last_stays)):
         return None  # a leader hands over before it shuts down
-    if losses and (is_elected or not causes):
-        # In a larger cluster, the leader can have lost its quorum before it lost this follower.
-        timers = past.timers(old.leader)
-        low_ns = losses[0][0] - 2 * timers.longest_ns * (blocking > 2)
-        # A majority had no heartbeat for an election timeout, or it would not have voted.
-        high_ns = timers.contact_ended(end_ns)[1] if is_elected else losses[0][1]
-        # So a leader that was killed just before the election had stood still already.
-        limits_ns = (max(first if is_elected else 0, last - timers.shortest_ns) for first, last in causes)
-        if all(low_ns < high_ns < limit_ns for limit_ns in limits_ns):
-            causes = [(low_ns, max(low_ns, high_ns))]
+
+    low_ns, high_ns = _outage_began(past, old, causes, losses, blocking, is_elected=is_elected)
     earliest_ns = 0 if old.elected is None else old.elected[0]
-    low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
+    low_ns = max(low_ns, earliest_ns)
+    high_ns = max(high_ns, earliest_ns)
+
     # Only an election in the very next term rules out that there were leaders whose lines are missing.
     limit_ns = min(end_ns, past.end_ns)
-    is_lost = len(losses) >= blocking
-    known_ns = [limit_ns] * blocking if is_elected else _without_leader_until(past, stops, old, high_ns, limit_ns)
-    lasted_ns = known_ns[: blocking if is_lost else 1][-1]
-    if known_ns[0] < limit_ns:
-        return LoggedOutage((low_ns, high_ns), (lasted_ns, lasted_ns), is_proved=is_lost, is_end_seen=False)
+    if is_elected:
+        leaderless_until_ns = [limit_ns] * blocking
+    else:
+        leaderless_until_ns = _without_leader_until(past, stops, old, high_ns, limit_ns)
+    lasted_ns = min(leaderless_until_ns[:blocking]) if is_quorum_lost else leaderless_until_ns[0]
+    if leaderless_until_ns[0] < limit_ns:
+        return LoggedOutage((low_ns, high_ns), (lasted_ns, lasted_ns), is_proved=is_quorum_lost, is_end_seen=False)
     if new is None:
-        return LoggedOutage((low_ns, high_ns), None, is_proved=is_lost and lasted_ns == limit_ns)
+        return LoggedOutage((low_ns, high_ns), None, is_proved=is_quorum_lost and lasted_ns == limit_ns)
+
     if new.elected is None and new.since_ns - high_ns < past.timers(old.leader).shortest_ns:
         # No election is that fast. The member that saw both may have been frozen since it last wrote a line.
-        low_ns = max(earliest_ns, min(low_ns, past.timelines[new.stays[0].member].log.last_written_ns(low_ns)))
+        written_ns = past.timelines[new.stays[0].member].log.last_written_ns(low_ns)
+        low_ns = max(earliest_ns, min(low_ns, written_ns))
     # If no log shows the election, the members without a log may have held it at once.
     first_ns, last_ns = new.elected or (low_ns, new.since_ns)
     began = (min(low_ns, last_ns), min(high_ns, last_ns))
-    is_proved = is_elected or (new.elected is not None and is_lost and _is_contested(old, new))
-    return LoggedOutage(began, (max(min(first_ns, lasted_ns), began[0]), last_ns), is_proved=is_proved)
+    ended = (max(min(first_ns, lasted_ns), began[0]), last_ns)
+    is_proved = is_elected or (new.elected is not None and is_quorum_lost and _is_contested(old, new))
+    return LoggedOutage(began, ended, is_proved=is_proved)
+
+
+def _outage_began(
+    past: ClusterPast,
+    old: LoggedLeadership,
+    causes: list[SpanNs],
+    losses: list[SpanNs],
+    blocking: int,
+    *,
+    is_elected: bool,
+) -> SpanNs:
+    """Return when an outage began: with its first cause, unless the followers had lost the leader well before that."""
+    if losses and (is_elected or not causes):
+        timers = past.timers(old.leader)
+        low_ns, high_ns = losses[0]
+        if blocking > 2:
+            # In a larger cluster, the leader can have lost its quorum before it lost this follower.
+            low_ns -= 2 * timers.longest_ns
+        if is_elected and old.following is not None:
+            # A majority had no heartbeat for an election timeout, or it would not have voted.
+            # So a leader that was killed just before the election had stood still already.
+            high_ns = timers.contact_ended(old.following.since_ns)[1]
+
+        limits_ns = (max(first_ns, last_ns - timers.shortest_ns) for first_ns, last_ns in causes)
+        if all(low_ns < high_ns < limit_ns for limit_ns in limits_ns):
+            return low_ns, max(low_ns, high_ns)
+    return min(causes, key=lambda span: span[1])
 
 
 def _without_leader_until(
@@ -109,7 +149,9 @@ def _without_leader_until(
         spans = [(since_ns, since_ns), *((entry.line.first_ns, entry.line.last_ns) for entry in campaigns)]
         at_ns = since_ns
         while stop := stops.during(member, at_ns, end_ns):
-            spans.append((stop.ended[0], at_ns := stop.until_ns))
+            spans.append((stop.ended[0], stop.until_ns))
+            at_ns = stop.until_ns
+
         until_ns = merge_spans(spans, pause_ns)[0][1]
         times.append(end_ns if until_ns + pause_ns >= end_ns else until_ns)
     return sorted(times, reverse=True)
@@ -143,7 +185,7 @@ def _has_voters(past: ClusterPast, new: LoggedLeadership) -> bool:
 
 def _is_contested(old: LoggedLeadership, new: LoggedLeadership) -> bool:
     """Return whether the election was no transfer. Without pre-votes, the log of a voter does not show that."""
-    if any(stay.pre_vote for stay in new.stays) or any(has_timed_out(stay) for stay in old.last_stays):
+    if any(stay.pre_vote for stay in new.stays) or any(map(has_timed_out, old.last_stays)):
         return True
     if new.own is not None and new.own.run.raft_start is not None and new.own.run.since_ns > old.since_ns:
         return not any(stay.run is new.own.run for stay in old.stays)  # only a follower can take over
@@ -170,13 +212,16 @@ def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -
 
 def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> SpanNs:
     """Return when a member lost contact, if it gave up its leader with the line `left`."""
-    low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
+    timers = past.timers(stay.member)
+    low_ns, high_ns = timers.contact_ended(left.at_ns)
     log = past.timelines[stay.member].log
     for entry in log.between(max(low_ns, stay.since_ns), left.at_ns):
         if entry.tag in {Tag.REFUSED, Tag.PRE_VOTE} and entry.peer == stay.leader:
             # Its leader already campaigns, so it was late to notice. The timers of a frozen member do not run.
             low_ns = min(low_ns, log.last_written_ns(entry.at_ns))
-    low_ns = max(low_ns, stay.since_ns - (0 if stay.is_begin_seen else 2 * past.timers(stay.member).longest_ns))
+
+    earliest_ns = stay.since_ns if stay.is_begin_seen else stay.since_ns - 2 * timers.longest_ns
+    low_ns = max(low_ns, earliest_ns)
     return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
 
 
@@ -193,6 +238,7 @@ def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Itera
     timers = past.timers(old.leader)
     if own is None or own.left is None:
         return
+
     log = past.timelines[old.leader].log
     at_ns = own.left.at_ns
     for entry in log.between(at_ns - NS, at_ns + NS):
@@ -200,6 +246,7 @@ def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Itera
             yield pause_began(past, old.leader, entry.at_ns - pause_ns)
     if at_ns > end_ns + DELAY_NS:
         return
+
     low_ns, high_ns = contact_ended(past, own, own.left)
     if own.left.tag is Tag.STEPPED_DOWN:
         yield low_ns, high_ns
@@ -229,9 +276,11 @@ def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int
                 is_sudden = is_informed and not has_timed_out(stay)
                 losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
         elif stop := _last_stop(past, stops, member, (stay or old).since_ns, last_ns, end_ns):
-            # A leader without a log can have ended shortly before, unnoticed.
-            doubt_ns = 2 * past.timers(member).longest_ns * (old.own is None and member != old.leader)
-            losses.append((stop.ended[0] - doubt_ns, stop.ended[1]))
+            low_ns, high_ns = stop.ended
+            if old.own is None and member != old.leader:
+                # A leader without a log can have ended shortly before, unnoticed.
+                low_ns -= 2 * past.timers(member).longest_ns
+            losses.append((low_ns, high_ns))
     return sorted(losses, key=lambda span: span[1])
 
 

@@ -55,9 +55,8 @@ def find_interruptions(
 def _of_leader(past: ClusterPast, leadership: LoggedLeadership, pauses: Sequence[LoggedFault]) -> Iterator[_Absence]:
     if (own := leadership.own) is None:
         return
-    first, last = (
-        bisect_left(pauses, at_ns, key=lambda fault: fault.since_ns) for at_ns in (own.since_ns, own.until_ns)
-    )
+    first = bisect_left(pauses, own.since_ns, key=lambda fault: fault.since_ns)
+    last = bisect_left(pauses, own.until_ns, key=lambda fault: fault.since_ns)
     for pause in pauses[first:last]:
         if pause.members == (past.name(own.member),) and pause.until_ns is not None:
             # If the others had replaced it, it would soon have stepped down, and none would have returned to it.
@@ -98,9 +97,9 @@ def _without_quorum(
         voters = members & past.config(leadership.leader, at_ns).voters
         return leadership.leader in members or len(voters) >= past.blocking(leadership.leader, at_ns)
 
-    edges = sorted(
-        (at_ns, absence) for absence in absences for at_ns in (absence.began[1], absence.until_ns) if at_ns < end_ns
-    )
+    edges = [(at_ns, absence) for absence in absences for at_ns in (absence.began[1], absence.until_ns)]
+    edges = sorted((at_ns, absence) for at_ns, absence in edges if at_ns < end_ns)
+
     present: list[_Absence] = []
     involved: list[_Absence] = []
     since_ns = None
@@ -109,14 +108,19 @@ def _without_quorum(
         begun = [absence for absence in changed if absence.until_ns > at_ns]
         present = [absence for absence in (*present, *begun) if absence.until_ns > at_ns]
         if blocks(present, at_ns):
-            since_ns, involved = since_ns or at_ns, [*involved, *begun] if since_ns else present
+            if since_ns is None:
+                since_ns = at_ns
+                involved = present
+            else:
+                involved = [*involved, *begun]
         elif since_ns is not None:
             if any(absence.is_back for absence in changed):
-                lows = sorted(absence.began[0] for absence in involved)
-                low_ns = next(
-                    ns for ns in lows if blocks([absence for absence in involved if absence.began[0] <= ns], since_ns)
-                )
+                # The outage began, at the earliest, when enough of the absences can have begun.
+                for low_ns in sorted(absence.began[0] for absence in involved):
+                    if blocks([absence for absence in involved if absence.began[0] <= low_ns], since_ns):
+                        break
                 slack_ns = max(past.timelines[absence.member].log.slack_ns for absence in changed if absence.is_back)
+                began = (max(low_ns, leadership.since_ns), max(since_ns, leadership.since_ns))
                 ended = (max(since_ns, at_ns - DELAY_NS - slack_ns), at_ns + slack_ns)
-                yield LoggedOutage((max(low_ns, leadership.since_ns), max(since_ns, leadership.since_ns)), ended)
+                yield LoggedOutage(began, ended)
             since_ns = None

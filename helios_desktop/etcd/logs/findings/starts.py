@@ -101,11 +101,13 @@ def split_by_process(lines: Sequence[LogLine]) -> Iterator[Sequence[LogLine]]:
     first = 0
     is_past_start = False
     for number, line in enumerate(lines):
-        if number > first and (line.msg == STARTING or (is_past_start and line.msg in _START_ERRORS)):
+        is_new_process = line.msg == STARTING or (is_past_start and line.msg in _START_ERRORS)
+        if is_new_process and number > first:
             yield lines[first:number]
             first = number
             is_past_start = False
-        is_past_start |= line.msg in _READY or line.level in FATAL_LEVELS
+        if line.msg in _READY or line.level in FATAL_LEVELS:
+            is_past_start = True
     if lines:
         yield lines[first:]
 
@@ -118,43 +120,49 @@ def find_ready(process: Sequence[LogLine]) -> LogLine | None:
 def find_failure(process: Sequence[LogLine]) -> StartFailure | None:
     """Return why a process has failed; None if its lines do not show that."""
     has_joined = find_ready(process) is not None
-    fatal = [line for line in process if line.level in FATAL_LEVELS or line.msg in _LAST_WORDS]
-    is_starting = not has_joined and (process[0].msg == STARTING or any(line.msg in _START_ERRORS for line in fatal))
+    fatal_lines = [line for line in process if line.level in FATAL_LEVELS or line.msg in _LAST_WORDS]
+    has_start = process[0].msg == STARTING or any(line.msg in _START_ERRORS for line in fatal_lines)
+    is_starting = has_start and not has_joined
+
     for cause, pattern, meaning in _FATAL_REASONS:
-        for line in fatal:
+        for line in fatal_lines:
             if pattern.search(_words(line)):
                 is_probable = _BAD_ADDRESS in line.msg
                 # A member that is removed while it runs ends as it should, and one that crashes may start again.
-                is_reason = is_starting or not (is_probable or cause in {"removed_member", "does_not_start"})
-                return StartFailure(cause, meaning, _quote(line), (line,), is_probable) if is_reason else None
+                if not is_starting and (is_probable or cause in {"removed_member", "does_not_start"}):
+                    return None
+                return StartFailure(cause, meaning, _quote(line), (line,), is_probable)
     return None if has_joined else _find_why_it_waits(process)
 
 
 def is_outlived(failure: StartFailure, process: Sequence[LogLine]) -> bool:
     """Return whether the member worked after a fatal error. Then the start of its next process is missing."""
-    last = failure.lines[0]
-    later = (line for line in process if line.at_ns > last.at_ns + _YOUNG_NS and line.level == "info")
-    return last.level in FATAL_LEVELS and any(not line.msg.startswith("server has ") for line in later)
+    error = failure.lines[0]
+    if error.level not in FATAL_LEVELS:
+        return False
+    later_lines = (line for line in process if line.at_ns > error.at_ns + _YOUNG_NS)
+    return any(line.level == "info" and not line.msg.startswith("server has ") for line in later_lines)
 
 
 def last_failure(lines: Sequence[LogLine]) -> tuple[StartFailure | None, Sequence[LogLine]]:
     """Return why a member does not run at the end of its log, and the lines of the process that shows it."""
-    *earlier, last = list(split_by_process(lines))[-2:] or [()]
-    if not last:
-        return None, last
+    if not lines:
+        return None, ()
+
+    *earlier, last = split_by_process(lines)
     failure = find_failure(last)
-    if failure is None and earlier and find_ready(last) is None and last[-1].at_ns - last[0].at_ns < _YOUNG_NS:
-        return find_failure(earlier[0]), earlier[0]
+    is_young = last[-1].at_ns - last[0].at_ns < _YOUNG_NS
+    if failure is None and earlier and is_young and find_ready(last) is None:
+        return find_failure(earlier[-1]), earlier[-1]
     return failure, last
 
 
 def _words(line: LogLine) -> str:
     error = line.fields.get("error")
-    # etcd calls each error at its start a failure of discovery.
     if not error:
         return line.msg
     if line.msg in _LAST_WORDS:
-        return str(error)
+        return str(error)  # etcd calls each error at its start a failure of discovery
     return f"{line.msg}: {error}"
 
 
@@ -165,18 +173,21 @@ def _quote(line: LogLine) -> str:
 
 
 def _find_why_it_waits(process: Sequence[LogLine]) -> StartFailure | None:
-    """The peers of such a member log the same errors, but they have joined, or have the error with only one peer."""
-    waiting = [line for line in process if line.msg == NOT_JOINED]
-    if not waiting:
+    """Return why a running process does not join the cluster.
+
+    The peers of such a member log the same errors, but they have joined, or have the error with only one peer.
+    """
+    join_attempts = [line for line in process if line.msg == NOT_JOINED]
+    if not join_attempts:
         return None
+
     for cause, pattern, meaning in _WAITING_REASONS:
-        by_peer = {
-            line.fields[name]: (found[0], line)
-            for line in process
-            for name in _PEER_FIELDS
-            if name in line.fields and (found := pattern.search(_words(line)))
-        }
+        by_peer = {}
+        for line in process:
+            for field in _PEER_FIELDS:
+                if field in line.fields and (match := pattern.search(_words(line))):
+                    by_peer[line.fields[field]] = match[0], line
         if by_peer:
             quotes, lines = zip(*list(by_peer.values())[:2], strict=True)
-            return StartFailure(cause, meaning, quotes[0], (*lines, waiting[0]), is_probable=len(lines) < 2)
+            return StartFailure(cause, meaning, quotes[0], (*lines, join_attempts[0]), is_probable=len(lines) < 2)
     return None

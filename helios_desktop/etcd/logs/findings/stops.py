@@ -72,8 +72,8 @@ class Downtime:
     ending: ProcessEnd
     ended: SpanNs
     since_ns: int
-    until_ns: int
     evidence: list[LineEntry]
+    until_ns: int = NEVER
     run: Run | None = None
     is_end_seen: bool = True
 
@@ -107,16 +107,20 @@ class Stops:
 
     def __init__(self, past: ClusterPast) -> None:
         self._past = past
-        self._closings: dict[str, list[tuple[LineEntry, int]]] = defaultdict(list)
+
+        # What its peers have logged about each member
+        self._closings: dict[str, list[tuple[LineEntry, int]]] = defaultdict(list)  # with the time of the reconnection
         self._probes: dict[str, list[LineEntry]] = defaultdict(list)
-        self._lasting: dict[str, list[LineEntry]] = defaultdict(list)
+        self._lasting: dict[str, list[LineEntry]] = defaultdict(list)  # closings and refusals without a prompt return
         for timeline in past.timelines.values():
             self._collect(timeline)
+
         for closings in self._closings.values():
             closings.sort(key=lambda closing: closing[0].at_ns)
         for entries in (*self._probes.values(), *self._lasting.values()):
             entries.sort(key=lambda entry: entry.at_ns)
-        self.by_member = {member: self._of(member) for member in past.names}
+
+        self.by_member = {member: self._stops_of(member) for member in past.names}
         self.all = sorted((stop for own in self.by_member.values() for stop in own), key=lambda stop: stop.since_ns)
 
     def during(self, member: str, since_ns: int, until_ns: int) -> Downtime | None:
@@ -127,26 +131,31 @@ class Stops:
 
     def _collect(self, timeline: MemberTimeline) -> None:
         for pause in timeline.breaks:
-            if closing := next((entry for entry in pause.errors if _CLOSED.search(error_of(entry))), None):
+            closing = next((entry for entry in pause.errors if _CLOSED.search(error_of(entry))), None)
+            if closing is not None:
                 self._closings[pause.peer].append((closing, pause.until_ns))
                 # Without the level info, neither a new connection nor the observer's own shutdown is logged.
                 if pause.run.shows_raft and min(pause.until_ns, pause.run.last_ns) - closing.at_ns > _RECONNECT_NS:
                     self._lasting[pause.peer].append(closing)
+
         for entry in timeline.probes:
             self._probes[entry.peer].append(entry)
             # A member that wakes up reports a probe from before its pause, although the peer can be back.
-            is_back = (self._past.next_sign_of_life(entry.peer, entry.at_ns) or NEVER) - entry.at_ns <= _RECONNECT_NS
+            back_ns = self._past.next_sign_of_life(entry.peer, entry.at_ns) or NEVER
+            is_back = back_ns - entry.at_ns <= _RECONNECT_NS
             if _REFUSED.search(error_of(entry)) and timeline.has_joined(entry.at_ns) and not is_back:
                 self._lasting[entry.peer].append(entry)
 
-    def _of(self, member: str) -> list[Downtime]:
+    def _stops_of(self, member: str) -> list[Downtime]:
         timeline = self._past.timelines.get(member)
-        stops = [*(self._by_own_log(timeline) if timeline else ()), *self._by_peers(member, timeline)]
-        kept: list[Downtime] = []
+        stops = list(self._by_own_log(timeline)) if timeline else []
+        stops += self._by_peers(member, timeline)
+
+        without_overlap: list[Downtime] = []
         for stop in sorted(stops, key=lambda stop: stop.since_ns):
-            if not kept or stop.since_ns >= kept[-1].until_ns:
-                kept.append(stop)
-        return kept
+            if not without_overlap or stop.since_ns >= without_overlap[-1].until_ns:
+                without_overlap.append(stop)
+        return without_overlap
 
     def _by_own_log(self, timeline: MemberTimeline) -> Iterator[Downtime]:
         runs = timeline.runs
@@ -154,12 +163,14 @@ class Stops:
         for run, following in zip(runs, [*runs[1:], None], strict=False):
             restart = following if following is not None and following.is_begin_seen else None
             # A start that fails does not end a stop, and before the first start that works there is none.
-            if not (run.is_replaying and run.end is not None and not any(state[3] for state in run.states)):
+            is_failed_start = run.is_replaying and run.end is not None and not any(state.leader for state in run.states)
+            if not is_failed_start:
                 if stop is not None:
                     yield stop
                 stop = self._ending(timeline, run, restart)
             if stop is None:
                 continue
+
             if restart is not None and (stop.ending is ProcessEnd.UNNOTICED or not self._has_run(stop, run, restart)):
                 stop.until_ns = max((restart.raft_start or restart.first).at_ns, stop.since_ns + 1)
             else:
@@ -178,41 +189,39 @@ class Stops:
     def _find_end(self, stop: Downtime, down_ns: int) -> None:
         """End a stop whose next start is in no log. It lasts only while peers keep missing the member."""
         past = self._past
-        own = self._past.timelines.get(stop.member)
-        written_ns = own and own.log.next_written_ns(down_ns + _EXACT_NS)
-        back_ns = min(past.next_sign_of_life(stop.member, down_ns + _RECONNECT_NS) or NEVER, written_ns or NEVER)
+        own = past.timelines.get(stop.member)
+        back_ns = past.next_sign_of_life(stop.member, down_ns + _RECONNECT_NS) or NEVER
+        if own is not None:
+            back_ns = min(back_ns, own.log.next_written_ns(down_ns + _EXACT_NS) or NEVER)
+
         due_ns = down_ns + FIRST_PROBE_NS
         probes = self._probes[stop.member]
-        for probe in probes[bisect_left(probes, down_ns, key=lambda probe: probe.at_ns) :]:
+        first = bisect_left(probes, down_ns, key=lambda probe: probe.at_ns)
+        for probe in probes[first:]:
             if probe.line.first_ns > min(due_ns, back_ns):
                 break
             down_ns = min(max(down_ns, probe.line.last_ns), back_ns)
             due_ns = down_ns + PROBE_NS
+
         last_ns = min(back_ns, past.end_ns) - _EXACT_NS
         is_watched = any(peer.watches(down_ns, last_ns) for peer in past.timelines.values() if peer is not own)
         stop.is_end_seen = last_ns <= (due_ns if is_watched else down_ns)
         stop.until_ns = max(back_ns if stop.is_end_seen else down_ns, stop.since_ns + 1)
 
     def _ending(self, timeline: MemberTimeline, run: Run, restart: Run | None) -> Downtime | None:
+        """Return the downtime after a process, still without its end; None if the log does not show that it ended."""
         member = timeline.log.member_id
         slack_ns = timeline.log.slack_ns
         if run.end is not None:
             at_ns = run.end.at_ns
-            endings = {"received": ProcessEnd.SIGNALLED, "data-dir": ProcessEnd.REMOVED}
-            ending = endings.get(run.end.line.msg.partition(" ")[0], ProcessEnd.SHUT_DOWN)
-            ending = ProcessEnd.CRASHED if run.end.tag is Tag.CRASH else ending
-            latest_ns = min(run.last.at_ns + DELAY_NS, NEVER if restart is None else max(at_ns, restart.first.at_ns))
-            return Downtime(
-                member=member,
-                ending=ending,
-                ended=(at_ns - slack_ns, latest_ns),
-                since_ns=at_ns,
-                until_ns=NEVER,
-                evidence=[run.end],
-                run=run,
-            )
+            latest_ns = run.last.at_ns + DELAY_NS
+            if restart is not None:
+                latest_ns = min(latest_ns, max(at_ns, restart.first.at_ns))
+            ended = (at_ns - slack_ns, latest_ns)
+            return Downtime(member, _logged_ending(run.end), ended, since_ns=at_ns, evidence=[run.end], run=run)
         if restart is None:
             return None
+
         start = restart.first
         seen_ns = self._past.last_sign_of_life(member, start.at_ns - NS) - DELAY_NS
         last_ns = max(run.last_ns, seen_ns, timeline.log.last_written_ns(start.at_ns))
@@ -221,35 +230,24 @@ class Stops:
             at_ns = max(closing.at_ns, last_ns)
             ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
             ending = ProcessEnd.KILLED if _ABRUPT.search(error_of(closing)) else ProcessEnd.CLOSED
-            return Downtime(
-                member=member,
-                ending=ending,
-                ended=ended,
-                since_ns=at_ns,
-                until_ns=NEVER,
-                evidence=[closing, start],
-                run=run,
-            )
+            return Downtime(member, ending, ended, since_ns=at_ns, evidence=[closing, start], run=run)
         if not timeline.log.covers(run.last_ns, start.at_ns):
-            return Downtime(
-                member=member,
-                ending=ProcessEnd.UNNOTICED,
-                ended=(last_ns, start.at_ns),
-                since_ns=start.at_ns,
-                until_ns=NEVER,
-                evidence=[start],
-                run=run,
-            )
+            ended = (last_ns, start.at_ns)
+            return Downtime(member, ProcessEnd.UNNOTICED, ended, since_ns=start.at_ns, evidence=[start], run=run)
+
         probe = _first(self._probes[member], last_ns + _EXACT_NS, start.at_ns)
         ended = (last_ns, (probe or start).at_ns)
-        evidence = [start, *filter(None, [probe])]
-        stay = timeline.stay_at(last_ns)
-        is_missed = stay and stay.run is run and stay.left is None and (probe or start.at_ns - last_ns < FIRST_PROBE_NS)
-        if stay and is_missed and (missed := self._missed(stay, ended)):
-            ended = missed[0]
-            evidence = [start, missed[1]]
+        evidence = [start, probe] if probe else [start]
         ending = ProcessEnd.MACHINE_LOST if probe and NO_RESPONSE.search(error_of(probe)) else ProcessEnd.UNNOTICED
-        return Downtime(member, ending, ended, ended[1], NEVER, evidence, run)
+
+        stay = timeline.stay_at(last_ns)
+        if stay is not None and stay.run is run and stay.left is None:
+            is_too_short_for_probe = start.at_ns - last_ns < FIRST_PROBE_NS
+            leader_loss = self._missed(stay, ended) if probe or is_too_short_for_probe else None
+            if leader_loss is not None:
+                ended, entry = leader_loss
+                evidence = [start, entry]
+        return Downtime(member, ending, ended, since_ns=ended[1], evidence=evidence, run=run)
 
     def _closing(self, member: str, last_ns: int, start_ns: int, margin_ns: int) -> LineEntry | None:
         """Return the first connection that was closed after the last line of a process, and stayed so until the next.
@@ -265,23 +263,22 @@ class Stops:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
         leadership = self._past.leadership_of(stay)
         timers = self._past.timers(stay.member)
-        left = [stay.left for stay in leadership.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
-        stepped_down = [entry for entry in left if entry.tag is Tag.STEPPED_DOWN]
+        since_ns, until_ns = silent
+        losses = [other.left for other in leadership.last_stays if other.left]
+        losses = [entry for entry in losses if since_ns < entry.at_ns <= until_ns]
+        if not losses:
+            return None
+
         # One follower alone can have lost a leader that still led the others.
-        if (
-            stay.member != stay.leader
-            and not stepped_down
-            and leadership.own is not None
-            and leadership.own.until_ns > silent[1]
-        ):
+        step_downs = [entry for entry in losses if entry.tag is Tag.STEPPED_DOWN]
+        is_leader_involved = stay.member == stay.leader or bool(step_downs)
+        if not is_leader_involved and leadership.own is not None and leadership.own.until_ns > until_ns:
             return None
-        if not (left := stepped_down or sorted(left, key=lambda entry: entry.at_ns)):
-            return None
-        low_ns = timers.contact_ended(left[0].at_ns)[0]
-        high_ns = timers.contact_ended(left[-1].at_ns)[1]
-        if stay.member != stay.leader and not stepped_down:
-            low_ns = silent[0]
-        return (max(low_ns, silent[0]), max(high_ns, silent[0])), left[0]
+
+        losses = step_downs or sorted(losses, key=lambda entry: entry.at_ns)
+        low_ns = timers.contact_ended(losses[0].at_ns)[0] if is_leader_involved else since_ns
+        high_ns = timers.contact_ended(losses[-1].at_ns)[1]
+        return (max(low_ns, since_ns), max(high_ns, since_ns)), losses[0]
 
     def _by_peers(self, member: str, timeline: MemberTimeline | None) -> Iterator[Downtime]:
         """Yield the stops for which the member's own log is missing, or has ended."""
@@ -292,33 +289,32 @@ class Stops:
             config = self._past.config(entry.own, entry.at_ns + NS)
             if entry.at_ns < until_ns or is_logged or member not in config.members:
                 continue
+
             error = error_of(entry)
             at_ns = entry.at_ns
             if not _REFUSED.search(error):
                 ending = ProcessEnd.CUT if _ABRUPT.search(error) else ProcessEnd.CLOSED
-                stop = Downtime(
-                    member=member,
-                    ending=ending,
-                    ended=(at_ns - DELAY_NS, at_ns),
-                    since_ns=at_ns,
-                    until_ns=NEVER,
-                    evidence=[entry],
-                    run=run,
-                )
+                ended = (at_ns - DELAY_NS, at_ns)
+                stop = Downtime(member, ending, ended, since_ns=at_ns, evidence=[entry], run=run)
             elif self._past.is_awaited(member, at_ns):
                 continue
             else:
-                stop = Downtime(
-                    member=member,
-                    ending=ProcessEnd.REFUSING,
-                    ended=(at_ns - FIRST_PROBE_NS, at_ns),
-                    since_ns=at_ns,
-                    until_ns=NEVER,
-                    evidence=[entry],
-                )
+                ended = (at_ns - FIRST_PROBE_NS, at_ns)
+                stop = Downtime(member, ProcessEnd.REFUSING, ended, since_ns=at_ns, evidence=[entry])
+
             self._find_end(stop, at_ns)
             until_ns = stop.until_ns + _RECONNECT_NS
             yield stop
+
+
+def _logged_ending(end: LineEntry) -> ProcessEnd:
+    if end.tag is Tag.CRASH:
+        return ProcessEnd.CRASHED
+    if end.line.msg.startswith("received "):
+        return ProcessEnd.SIGNALLED
+    if end.line.msg.startswith("data-dir "):
+        return ProcessEnd.REMOVED
+    return ProcessEnd.SHUT_DOWN
 
 
 def _first(entries: list[LineEntry], since_ns: int, until_ns: int) -> LineEntry | None:

@@ -38,7 +38,7 @@ _SLOW_APPLY: Final = "apply request took too long"
 _HUNG_NS: Final = 5 * NS
 _LARGE_READ_BYTES: Final = 10_000_000
 _LARGE_READS_BYTES: Final = 250_000_000
-"""Within a minute."""
+"""Large reads are a fault if they add up to this within a minute."""
 _FILES_PERIOD_NS: Final = 11 * MINUTE_NS
 """etcd counts its open files every ten minutes."""
 _RETRY_NS: Final = 5 * MINUTE_NS
@@ -72,24 +72,35 @@ class MemberLines:
     ) -> LoggedFault:
         """Return a fault that lasts as long as its lines. It is not over if the logs end within `pause_ns`."""
         last_ns = max(line.last_ns for line in lines)
-        shown = {(line.file, line.number): line for line in (worst or lines[0], lines[0], lines[-1])}
-        span = min(map(_start_of_ns, lines)), last_ns if self.end_ns - last_ns >= pause_ns else None
-        return LoggedFault(cause, (self.name,), *span, text, tuple(shown.values()), detail=detail, value=value)
+        evidence = {(line.file, line.number): line for line in (worst or lines[0], lines[0], lines[-1])}
+        return LoggedFault(
+            cause=cause,
+            members=(self.name,),
+            since_ns=min(map(_start_of_ns, lines)),
+            until_ns=last_ns if self.end_ns - last_ns >= pause_ns else None,
+            text=text,
+            lines=tuple(evidence.values()),
+            detail=detail,
+            value=value,
+        )
 
 
 def find_symptoms(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
     """Return the faults, in no order. `names` are those of all members, by id."""
     elections = sorted(line.at_ns for member in members for line in member.lines if _ELECTED.search(line.msg))
-    found: list[LoggedFault] = []
+    faults: list[LoggedFault] = []
     for member in members:
-        found += [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
-        found += [*_large_reads(member), *_open_files(member), *_rejected_clients(member)]
-    rejected = [fault for fault in found if fault.cause == "rejected_certificate"]
-    known = FaultTimes(rejected)
-    expired = list(_expired_certificates(members, names))
-    if rejected or expired:  # a peer is rejected with the same line as a client
-        found = [fault for fault in found if fault.cause != "rejected_clients"]
-    return found + [fault for fault in expired if not known.overlap(fault.members[0], fault.since_ns, fault.until_ns)]
+        faults += [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
+        faults += [*_large_reads(member), *_open_files(member), *_rejected_clients(member)]
+
+    rejections = [fault for fault in faults if fault.cause == "rejected_certificate"]
+    rejection_times = FaultTimes(rejections)
+    expiries = list(_expired_certificates(members, names))
+    if rejections or expiries:  # a peer is rejected with the same line as a client
+        faults = [fault for fault in faults if fault.cause != "rejected_clients"]
+    return faults + [
+        fault for fault in expiries if not rejection_times.overlap(fault.members[0], fault.since_ns, fault.until_ns)
+    ]
 
 
 def _time_taken_ns(line: LogLine) -> int:
@@ -129,32 +140,53 @@ def _number(line: LogLine, field: str) -> int:
 
 def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
     """Yield one fault for all processes in a row that fail for one reason, until one joins the cluster."""
-    present: tuple[StartFailure, int] | None = None
+    current: LoggedFault | None = None
 
-    def fault(failure: StartFailure, since_ns: int, until_ns: int | None) -> LoggedFault:
-        found = LoggedFault(failure.cause, (member.name,), since_ns, until_ns, failure.text(member.name), failure.lines)
-        return replace(found, is_lost=True, is_probable=failure.is_probable, detail=failure.quote)
+    def open_fault(failure: StartFailure, since_ns: int) -> LoggedFault:
+        return LoggedFault(
+            cause=failure.cause,
+            members=(member.name,),
+            since_ns=since_ns,
+            until_ns=None,
+            text=failure.text(member.name),
+            lines=failure.lines,
+            is_lost=True,
+            is_probable=failure.is_probable,
+            detail=failure.quote,
+        )
 
     for process in split_by_process(member.lines):
-        failure, ready = find_failure(process), find_ready(process)
+        first_line = process[0]
+        failure = find_failure(process)
+        ready = find_ready(process)
+
         # A process that waits for its peers joins by itself once its certificate is renewed.
-        waiting = [] if ready is None or present is not None else process[: process.index(ready)]
-        if waiting and (delay := find_failure(waiting)):
-            present = delay, process[0].at_ns
+        if current is None and ready is not None:
+            before_ready = process[: process.index(ready)]
+            if before_ready and (delay := find_failure(before_ready)):
+                current = open_fault(delay, first_line.at_ns)
+
         # With a full disk, it can join, and fail at its next write.
         has_recovered = ready is not None and (failure is None or failure.lines[0].at_ns - ready.at_ns >= _PAUSE_NS)
-        if present is not None and (has_recovered or (failure is not None and failure.cause != present[0].cause)):
-            yield fault(*present, (ready or process[0]).at_ns)
-            present = None
-        if present is None and failure is not None:
-            is_late = failure.lines[0].at_ns - process[0].at_ns > _PAUSE_NS and failure.lines[-1].msg != NOT_JOINED
-            has_run = ready is not None or process[0].msg != STARTING or is_late
-            present = failure, (failure.lines[0] if has_run else process[0]).at_ns
-        if present is not None and failure is not None and is_outlived(failure, process):
-            yield fault(*present, None).known_until(failure.lines[0].at_ns)
-            present = None
-    if present is not None:
-        yield fault(*present, None)
+        if current is not None:
+            has_other_cause = failure is not None and failure.cause != current.cause
+            if has_recovered or has_other_cause:
+                yield replace(current, until_ns=(ready or first_line).at_ns)
+                current = None
+        if failure is None:
+            continue
+
+        failed_ns = failure.lines[0].at_ns
+        if current is None:
+            is_late = failed_ns - first_line.at_ns > _PAUSE_NS and failure.lines[-1].msg != NOT_JOINED
+            has_run = ready is not None or first_line.msg != STARTING or is_late
+            current = open_fault(failure, failed_ns if has_run else first_line.at_ns)
+        if is_outlived(failure, process):
+            yield current.known_until(failed_ns)
+            current = None
+
+    if current is not None:
+        yield current
 
 
 def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[LoggedFault]:
@@ -164,43 +196,45 @@ def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[Logge
         took_ns = _time_taken_ns(worst)
         began_ns = _start_of_ns(worst)
         took = duration_text(took_ns)
-        value = took_ns / 1e6
+        took_ms = took_ns / 1e6
+
         # A process that is frozen during a sync logs the same, but nothing meanwhile.
         has_run = bool(_lines_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
         has_election = bisect_left(elections, began_ns) < bisect_right(elections, worst.at_ns + NS)
         if has_run and took_ns >= _HUNG_NS and count <= 2:
             text = f"{member.name} waits {took} for one write to its disk."
-            yield member.fault("disk_hangs", burst, text, worst=worst, pause_ns=0, detail=took, value=value)
+            yield member.fault("disk_hangs", burst, text, worst=worst, pause_ns=0, detail=took, value=took_ms)
         elif count > 2 or has_election or took_ns >= _HUNG_NS:
             text = f"The disk of {member.name} is slow: {count_text(count, 'WAL fsync')} of up to {took}."
             fault = member.fault("slow_disk", burst, text, worst=worst, pause_ns=3 * NS, detail=f"WAL fsync {took}")
-            yield replace(fault, is_probable=count == 1 and not has_run, value=value)
+            yield replace(fault, is_probable=count == 1 and not has_run, value=took_ms)
 
 
 def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
     lines = member.beginning_with("defragmenting", "finished defragmenting", "failed to defragment", STARTING)
     for line, following in pairwise([*lines, None]):
         if line is not None and line.msg == "defragmenting":
-            text = f"{member.name} serves no clients until its defragmentation is finished."
-            shown, until_ns = ((line,), None) if following is None else ((line, following), following.at_ns)
             size = _number(line, "current-db-size-bytes")
-            detail = size_text(size) if size else ""
             fault = LoggedFault(
                 cause="defragmentation",
                 members=(member.name,),
                 since_ns=line.at_ns,
-                until_ns=until_ns,
-                text=text,
-                lines=shown,
-                detail=detail,
+                until_ns=following.at_ns if following else None,
+                text=f"{member.name} serves no clients until its defragmentation is finished.",
+                lines=(line, following) if following else (line,),
+                detail=size_text(size) if size else "",
             )
+
+            next_ns = _start_of_ns(following) if following else member.end_ns
             # The line about its end can be missing, and the next one can belong to a later defragmentation.
-            unexplained_ns = (_start_of_ns(following) if following else member.end_ns) - line.at_ns
-            yield fault if unexplained_ns < _PAUSE_NS else fault.known_until(line.at_ns)
+            yield fault if next_ns - line.at_ns < _PAUSE_NS else fault.known_until(line.at_ns)
 
 
 def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
-    """A read of more than 100 ms has a line with its keys, and one of more than 300 ms another with its client."""
+    """Yield the bursts of large responses.
+
+    A read of more than 100 ms has a line with its keys, and one of more than 300 ms another with its client.
+    """
 
     def size(line: LogLine) -> int:
         return _number(line, "response size")
@@ -209,56 +243,61 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != _SLOW_APPLY)
         return max(stats, sum(size(line) for line in lines if line.msg == _SLOW_APPLY))
 
-    large = [line for line in member.beginning_with("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
-    for burst in _in_bursts(large, 3 * _PAUSE_NS):
+    requests = member.beginning_with("request stats", _SLOW_APPLY)
+    large_reads = [line for line in requests if size(line) >= _LARGE_READ_BYTES]
+    for burst in _in_bursts(large_reads, 3 * _PAUSE_NS):
         if all(total(_lines_between(burst, line.at_ns, line.at_ns + MINUTE_NS)) < _LARGE_READS_BYTES for line in burst):
             continue
+
         worst = max(burst, key=lambda line: ("remote" in line.fields, size(line)))
         client = str(worst.fields.get("remote", "")).rpartition(":")[0]
         key = worst.fields.get("key")
         largest = max(map(size, burst))
         text = f"{member.name} sends responses of up to {size_text(largest)}"
-        text += f"{f' with the keys below {key}' if key else ''}{f' to the client {client}' if client else ''}."
-        yield member.fault(
-            "large_reads", burst, text, worst=worst, detail=f"{size_text(largest)} per read", value=largest
-        )
+        if key:
+            text += f" with the keys below {key}"
+        if client:
+            text += f" to the client {client}"
+        detail = f"{size_text(largest)} per read"
+        yield member.fault("large_reads", burst, f"{text}.", worst=worst, detail=detail, value=largest)
 
 
 def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
-    failed = [line for line in member.lines if "too many open files" in f"{line.msg} {line.fields.get('error')}"]
-    for burst in _in_bursts(failed, MINUTE_NS):
+    errors = [line for line in member.lines if "too many open files" in f"{line.msg} {line.fields.get('error')}"]
+    for burst in _in_bursts(errors, MINUTE_NS):
         text = f"{member.name} cannot open files or accept connections: it has reached its limit of open files."
         yield member.fault("open_files", burst, text, detail="limit reached")
+
     counts = member.beginning_with("80% of file descriptors")
-    full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - RESERVED_FILES]
-    for burst in _in_bursts(full, _FILES_PERIOD_NS):
-        used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
+    at_limit = [line for line in counts if _number(line, "used") >= _number(line, "limit") - RESERVED_FILES]
+    for burst in _in_bursts(at_limit, _FILES_PERIOD_NS):
+        used = count_text(_number(burst[0], "used"))
+        limit = count_text(_number(burst[0], "limit"))
         text = f"{member.name} has {used} of {limit} files open, and accepts no more clients."
         yield member.fault("open_files", burst, text, pause_ns=_FILES_PERIOD_NS, detail="new clients have to wait")
 
 
 def _rejected_clients(member: MemberLines) -> Iterator[LoggedFault]:
-    lines = [
-        line for line in member.beginning_with("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))
-    ]
+    rejections = member.beginning_with("rejected connection")
+    lines = [line for line in rejections if _EXPIRED.search(str(line.fields.get("error")))]
     for burst in _in_bursts(lines, _RETRY_NS):
-        detail = members_text(sorted({str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}))
+        hosts = {str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}
+        detail = members_text(sorted(hosts))
         text = f"{member.name} rejects connections from {detail}, because their certificate has expired."
         yield member.fault("rejected_clients", burst, text, pause_ns=_RETRY_NS, detail=detail)
 
 
 def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, str]) -> Iterator[LoggedFault]:
-    """Only its peers log that the certificate of a member has expired, and only if they connect to it again."""
+    """Yield the expired peer certificates. Only a member's peers log that, and only if they connect to it again."""
     by_name: dict[str, list[LogLine]] = {}
     for line in (line for member in members for line in member.lines if "error" in line.fields):
         peer = line.fields.get("remote-peer-id") or line.fields.get("remote-member-id")
         if peer in names and _EXPIRED.search(str(line.fields["error"])):
             by_name.setdefault(names[str(peer)], []).append(line)
+
     for name, lines in by_name.items():
-        peer_lines = MemberLines(
-            name, sorted(lines, key=lambda line: line.at_ns), max(member.end_ns for member in members)
-        )
-        for burst in _in_bursts(peer_lines.lines, MINUTE_NS):
-            yield peer_lines.fault(
-                "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
-            )
+        lines.sort(key=lambda line: line.at_ns)
+        peer_lines = MemberLines(name, lines, end_ns=max(member.end_ns for member in members))
+        text = f"The peer certificate of {name} has expired."
+        for burst in _in_bursts(lines, MINUTE_NS):
+            yield peer_lines.fault("certificate", burst, text, detail="expired")

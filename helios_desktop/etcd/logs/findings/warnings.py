@@ -54,7 +54,7 @@ _EXPLANATIONS: Final = tuple(
 def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[LogFile]) -> LogHistory:
     """Return the history with its warnings. A fault explains only its known effects, on its members, in its time."""
     bursts = sorted(_attributed(cluster, files), key=lambda burst: burst.last_s)
-    errors = [burst for burst in bursts if burst.level in FATAL_LEVELS or (burst.level != "warn" and not burst.peer)]
+    errors = [burst for burst in bursts if _is_own_error(burst)]
     faults = tuple(_with_refusals(_with_last_error(fault, errors), bursts) for fault in history.faults)
     leaderless = [
         LoggedFault(
@@ -70,22 +70,28 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
     ]
 
     @cache
-    def explained(causes: frozenset[str], member: str, peer: str) -> list[SpanNs]:
-        spans = (
-            (fault.since_ns - _MARGIN_NS, (fault.until_ns or NEVER) + _MARGIN_NS)
-            for fault in (*faults, *leaderless)
-            if (fault.cause in causes or (fault.is_lost and "lost" in causes))
-            and (not fault.members or member in fault.members or peer in fault.members)
-        )
+    def explained_times(causes: frozenset[str], member: str, peer: str) -> list[SpanNs]:
+        spans = []
+        for fault in (*faults, *leaderless):
+            is_cause = fault.cause in causes or (fault.is_lost and "lost" in causes)
+            is_involved = not fault.members or member in fault.members or peer in fault.members
+            if is_cause and is_involved:
+                spans.append((fault.since_ns - _MARGIN_NS, (fault.until_ns or NEVER) + _MARGIN_NS))
         return merge_spans(spans, 0)
 
     def is_listed(burst: Burst) -> bool:
         causes = next((causes for pattern, causes in _EXPLANATIONS if pattern.search(burst.text)), frozenset[str]())
-        spans = explained(causes, burst.member, burst.peer)
+        spans = explained_times(causes, burst.member, burst.peer)
         index = bisect_right(spans, (burst.first_s * NS, NEVER))
-        return burst.is_last or not index or spans[index - 1][1] < burst.last_s * NS
+        is_explained = index > 0 and spans[index - 1][1] >= burst.last_s * NS
+        return burst.is_last or not is_explained
 
-    return replace(history, faults=faults, warnings=tuple(map(_row, similar(filter(is_listed, bursts), MAX_WARNINGS))))
+    groups = similar(filter(is_listed, bursts), MAX_WARNINGS)
+    return replace(history, faults=faults, warnings=tuple(map(_row, groups)))
+
+
+def _is_own_error(burst: Burst) -> bool:
+    return burst.level in FATAL_LEVELS or (burst.level != "warn" and not burst.peer)
 
 
 def _attributed(cluster: ClusterLogs, files: Sequence[LogFile]) -> Iterator[Burst]:
@@ -94,22 +100,28 @@ def _attributed(cluster: ClusterLogs, files: Sequence[LogFile]) -> Iterator[Burs
     offsets_s = {log.name: log.offset_ns / NS for log in cluster.logs.values()}
     origins: dict[object, LogFile] = {}
     for file in sorted(files, key=lambda file: -file.total):
-        numbers: dict[str, list[int]] = {}
+        numbers_by_writer: dict[str, list[int]] = {}
         for line in file.lines:
             if name := writers.get((line.file, line.number)):
-                numbers.setdefault(name, []).append(line.number)
-        if file.lines and not numbers:
+                numbers_by_writer.setdefault(name, []).append(line.number)
+        if file.lines and not numbers_by_writer:
             continue  # it is a copy, or from another cluster
+
         for burst in file.warnings:
-            around = [
-                name for name, own in numbers.items() if own[0] <= burst.last_number and burst.first_number <= own[-1]
+            nearby_writers = [
+                name
+                for name, numbers in numbers_by_writer.items()
+                if numbers[0] <= burst.last_number and burst.first_number <= numbers[-1]
             ]
-            names = around or list(numbers or offsets_s)
-            member = cluster.names.get(burst.member) or (names[0] if len(names) == 1 else file.host)
+            candidates = nearby_writers or list(numbers_by_writer) or list(offsets_s)
+            likely_writer = candidates[0] if len(candidates) == 1 else file.host
+            member = cluster.names.get(burst.member) or likely_writer
             peer = cluster.names.get(burst.peer, burst.peer)
-            offset_s = offsets_s.get(member, 0)
-            if origins.setdefault((member, peer, burst.text, burst.first_s), file) is not file:
+            first_file = origins.setdefault((member, peer, burst.text, burst.first_s), file)
+            if first_file is not file:
                 continue  # the files overlap
+
+            offset_s = offsets_s.get(member, 0)
             yield replace(
                 burst, member=member, peer=peer, first_s=burst.first_s - offset_s, last_s=burst.last_s - offset_s
             )
@@ -117,16 +129,17 @@ def _attributed(cluster: ClusterLogs, files: Sequence[LogFile]) -> Iterator[Burs
 
 def _with_last_error(fault: LoggedFault, errors: Sequence[Burst]) -> LoggedFault:
     """Add to a stop what its member logged shortly before, and mark that burst."""
-    if fault.cause == "stopped":
-        at_s = fault.since_ns / NS
-        first, end = (
-            bisect_right(errors, at_s + by_s, key=lambda burst: burst.last_s) for by_s in (-_LAST_ERROR_S, 0.01)
-        )
-        for burst in reversed(errors[first:end]):
-            if burst.member in fault.members:
-                burst.is_last = True
-                quote = burst.text.replace("{", "(").replace("}", ")")
-                return replace(fault, text=f"{fault.text} Its last error was: “{quote}”.")
+    if fault.cause != "stopped":
+        return fault
+
+    at_s = fault.since_ns / NS
+    first = bisect_right(errors, at_s - _LAST_ERROR_S, key=lambda burst: burst.last_s)
+    end = bisect_right(errors, at_s + 0.01, key=lambda burst: burst.last_s)
+    for burst in reversed(errors[first:end]):
+        if burst.member in fault.members:
+            burst.is_last = True
+            quote = burst.text.replace("{", "(").replace("}", ")")
+            return replace(fault, text=f"{fault.text} Its last error was: “{quote}”.")
     return fault
 
 
@@ -134,17 +147,25 @@ def _with_refusals(fault: LoggedFault, bursts: Sequence[Burst]) -> LoggedFault:
     """Add to a missing quorum which peers refused connections meanwhile."""
     if fault.cause != "no_quorum_logged":
         return fault
-    during = (burst for burst in bursts if fault.since_ns <= burst.last_s * NS <= (fault.until_ns or NEVER))
-    if not (peers := sorted({burst.peer for burst in during if burst.peer and "connection refused" in burst.text})):
+
+    until_ns = fault.until_ns or NEVER
+    meanwhile = (burst for burst in bursts if fault.since_ns <= burst.last_s * NS <= until_ns)
+    peers = {burst.peer for burst in meanwhile if burst.peer and "connection refused" in burst.text}
+    if not peers:
         return fault
-    detail = f"{members_text(peers)} refused connections"
+
+    detail = f"{members_text(sorted(peers))} refused connections"
     return replace(fault, detail=detail, text=f"{fault.text} {detail}, so etcd was probably not running there.")
 
 
 def _row(bursts: Sequence[Burst]) -> LogWarning:
     whole = merged(bursts)
-    text = replace(whole, message=f"{whole.message} (peer {whole.peer})").text if whole.peer else whole.text
+    if whole.peer:
+        whole = replace(whole, message=f"{whole.message} (peer {whole.peer})")
+    text = whole.text
     if whole.level in FATAL_LEVELS or any(burst.is_last for burst in bursts):
         text = f"last error before it stopped: {text}"
-    first_ns, last_ns = (round(at_s * 1e6) * 1000 for at_s in (whole.first_s, whole.last_s))
+
+    first_ns = round(whole.first_s * 1e6) * 1000
+    last_ns = round(whole.last_s * 1e6) * 1000
     return LogWarning(whole.member, whole.level, text, whole.count, first_ns, last_ns, whole.worst_ns)

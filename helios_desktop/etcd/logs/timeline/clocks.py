@@ -33,21 +33,25 @@ def correct_clocks(cluster: ClusterLogs) -> None:
         peers[sender].add(receiver)
         peers[receiver].add(sender)
     offsets = {(peer, other): _offset(delays, peer, other) for peer in peers for other in peers[peer]}
-    agreeing = Counter(offset for (offset, _other), (offset_ns, _slack_ns) in offsets.items() if not offset_ns)
+    agreeing = Counter(member for (member, _other), (offset_ns, _slack_ns) in offsets.items() if not offset_ns)
+
     done = set[str]()
     for first in sorted(peers, key=lambda member: (-agreeing[member], _first_lead(cluster.logs[member]), member)):
-        queue = [] if first in done else [first]
+        if first in done:
+            continue
+        queue = [first]
         done.add(first)
         for member in queue:
             for other in sorted(peers[member] - done):
-                known = cluster.logs[member]
+                reference = cluster.logs[member]
                 log = cluster.logs[other]
                 offset_ns, slack_ns = offsets[member, other]
-                log.slack_ns = known.slack_ns + slack_ns
-                _shift(log, known.offset_ns + offset_ns)
+                log.slack_ns = reference.slack_ns + slack_ns
+                _shift(log, reference.offset_ns + offset_ns)
                 cluster.remarks += _remarks(log, cluster.logs[first])
                 done.add(other)
                 queue.append(other)
+
     for member in coarse:
         cluster.logs[member].slack_ns += NS
 
@@ -73,12 +77,14 @@ def _delays(cluster: ClusterLogs, coarse: set[str]) -> _Delays:
                 highest = max(highest, entry.term)
             elif entry.tag is Tag.RAFT_START and 0 < entry.term < highest:
                 reused = max(reused, highest)  # after a restore, these terms can have two elections
+
     delays: _Delays = defaultdict(list)
     for (tag, receiver, sender, term), at_ns in times.items():
         if tag in _CAUSES and sender != receiver and term > reused:
             sent_ns = times.get((_CAUSES[tag], sender, receiver if tag is Tag.GOT_VOTE else "", term))
             if sent_ns is not None:
-                delays[sender, receiver].append(at_ns - sent_ns + NS * (receiver in coarse))
+                rounding_ns = NS if receiver in coarse else 0
+                delays[sender, receiver].append(at_ns - sent_ns + rounding_ns)
     return delays
 
 
@@ -93,17 +99,24 @@ def _offset(delays: _Delays, member: str, other: str) -> tuple[int, int]:
             return 0, min(max(high_ns, -low_ns), _PROMPT_NS)
         if low_ns > high_ns:  # a clock drifted, or was set
             usual_ns = (median_low(there) - median_low(back)) // 2
-            return usual_ns if abs(usual_ns) > _PROMPT_NS else 0, max(abs(low_ns - usual_ns), abs(high_ns - usual_ns))
+            offset_ns = usual_ns if abs(usual_ns) > _PROMPT_NS else 0
+            return offset_ns, max(abs(low_ns - usual_ns), abs(high_ns - usual_ns))
         if high_ns - low_ns > 2 * _PROMPT_NS:  # one of them was late, so the smallest correction is the safest
-            zone_ns = round(min(low_ns, high_ns, key=abs) / _ZONE_NS) * _ZONE_NS
-            return zone_ns if low_ns <= zone_ns <= high_ns else min(low_ns, high_ns, key=abs), _PROMPT_NS
+            smallest_ns = min(low_ns, high_ns, key=abs)
+            zone_ns = round(smallest_ns / _ZONE_NS) * _ZONE_NS
+            offset_ns = zone_ns if low_ns <= zone_ns <= high_ns else smallest_ns
+            return offset_ns, _PROMPT_NS
         return (low_ns + high_ns) // 2, (high_ns - low_ns) // 2
-    sign, shortest_ns = (1, min(there)) if there else (-1, min(back or [0]))
+
+    sign = 1 if there else -1
+    shortest_ns = min(there or back or [0])
     # A long delay alone proves nothing: the receiver may have been stopped or frozen.
     zones = round(shortest_ns / _ZONE_NS)
     if zones > 0 and abs(shortest_ns - zones * _ZONE_NS) < 2 * NS:
         return sign * min(shortest_ns, zones * _ZONE_NS), _PROMPT_NS
-    return (sign * shortest_ns, _PROMPT_NS) if shortest_ns < -_ROUNDING_NS else (0, min(abs(shortest_ns), _PROMPT_NS))
+    if shortest_ns < -_ROUNDING_NS:
+        return sign * shortest_ns, _PROMPT_NS
+    return 0, min(abs(shortest_ns), _PROMPT_NS)
 
 
 def _shift(log: MemberLog, offset_ns: int) -> None:

@@ -21,7 +21,7 @@ _DISORDER_NS: Final = 3 * NS
 _ROTATION_NS: Final = NS
 """If more time lies between two files of one process, lines can be missing there."""
 _RESTART_NS: Final = 900 * NS
-"""The same for a file that begins with a start."""
+"""A file that begins with a start continues the file before it, if at most this time lies between them."""
 _MAX_NAME: Final = 63
 _SUFFIXES: Final = re.compile(r"(?:[.-](?:log|txt|json|jsonl|journal|out|err|gz|xz|bz2|zst|\d{8,}|old)|\.\d+)+$")
 _PUBLISHED_NAME: Final = re.compile(r"Name:(\S+) ")
@@ -110,8 +110,7 @@ class _Part:
     @property
     def origins(self) -> list[str]:
         """What the part has in common with other parts of its member, the most reliable first."""
-        found = (("name", self.name), ("host", self.file.host), ("file", _SUFFIXES.sub("", self.file.name)))
-        return [f"{kind} {value}" for kind, value in found if value and (kind == "name" or not self.name)]
+        return [f"name {self.name}"] if self.name else _file_origins(self.file)
 
     @property
     def span(self) -> SpanNs:
@@ -129,8 +128,18 @@ def identify(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -
     parts = [part for file in files for part in _split(file) if part.written]
     _adopt(parts)
     clusters = _by_cluster(parts)
-    ordered = sorted(clusters, key=lambda key: -sum(len(part.entries) for part in clusters[key]))
-    return [_cluster_logs(key, clusters[key], known or {}) for key in ordered]
+    cluster_ids = sorted(clusters, key=lambda cluster_id: _line_count(clusters[cluster_id]), reverse=True)
+    return [_cluster_logs(cluster_id, clusters[cluster_id], known or {}) for cluster_id in cluster_ids]
+
+
+def _line_count(parts: list[_Part]) -> int:
+    return sum(len(part.entries) for part in parts)
+
+
+def _file_origins(file: LogFile) -> list[str]:
+    """Return what a file has in common with other files of its member, the most reliable first."""
+    origins = {"host": file.host, "file": _SUFFIXES.sub("", file.name)}
+    return [f"{kind} {value}" for kind, value in origins.items() if value]
 
 
 def _split(file: LogFile) -> list[_Part]:
@@ -149,10 +158,12 @@ def _split(file: LogFile) -> list[_Part]:
             parts.append(_Part(file, follows=part))
         elif entry.own and part.member_id and entry.own != part.member_id:
             parts.append(_Part(file))
-            is_mixed |= entry.own in writers or 0 <= entry.at_ns - latest_ns < NS
+            if entry.own in writers or 0 <= entry.at_ns - latest_ns < NS:
+                is_mixed = True
         writers.add(entry.own)
         latest_ns = max(latest_ns, entry.at_ns)
         _add(parts[-1], entry)
+
     if is_mixed:
         parts = _unmix(file, entries)
     _share_seconds(file, parts)
@@ -166,8 +177,8 @@ def _add(part: _Part, entry: LineEntry) -> None:
     part.cluster_id = part.cluster_id or as_id(fields.get("cluster-id") or fields.get("local-member-cluster-id"))
     if entry.tag is Tag.START:
         part.name = str(fields.get("name", ""))
-    elif entry.tag is Tag.PUBLISHED and (found := _PUBLISHED_NAME.search(str(fields.get("local-member-attributes")))):
-        part.name = found[1]
+    elif entry.tag is Tag.PUBLISHED and (match := _PUBLISHED_NAME.search(str(fields.get("local-member-attributes")))):
+        part.name = match[1]
 
 
 def _unmix(file: LogFile, entries: list[LineEntry]) -> list[_Part]:
@@ -181,13 +192,17 @@ def _unmix(file: LogFile, entries: list[LineEntry]) -> list[_Part]:
 
 def _share_seconds(file: LogFile, parts: list[_Part]) -> None:
     """Give each part the seconds in which it wrote. If several logs share the file, only its kept lines count."""
-    seconds = sorted((first * NS, last * NS) for first, last in file.seconds)
     for part in parts:
-        part.written = merge_spans([(entry.at_ns // NS * NS,) * 2 for entry in part.entries], NS)
-    if any(part.follows is None for part in parts[1:]) or any(
+        kept_seconds = (entry.at_ns // NS * NS for entry in part.entries)
+        part.written = merge_spans([(second, second) for second in kept_seconds], NS)
+    has_several_logs = any(part.follows is None for part in parts[1:])
+    has_overlap = any(
         part.entries and other.entries[0].at_ns < part.entries[-1].at_ns - NS for part, other in pairwise(parts)
-    ):
+    )
+    if has_several_logs or has_overlap:
         return
+
+    seconds = sorted((first * NS, last * NS) for first, last in file.seconds)
     index = 0
     for part, following in zip(parts, [*parts[1:], None], strict=True):
         end_ns = None if following is None else following.entries[0].at_ns - NS
@@ -214,15 +229,26 @@ def _adopt(parts: list[_Part]) -> None:
         if before is not None and not before.member_id and before.name in {"", part.name}:
             before.member_id = part.member_id
             before.name = part.name
+
     owners: dict[str, set[str]] = defaultdict(set)
     for part in parts:
         if part.member_id:
-            for origin in (f"name {part.name}", *_Part(part.file).origins):
+            for origin in (f"name {part.name}", *_file_origins(part.file)):
                 owners[origin].add(part.member_id)
     for part in parts:
         if not part.member_id:
-            known = (next(iter(owners[origin])) for origin in part.origins if len(owners[origin]) == 1)
-            part.member_id = next(known, part.file.member_id or next(iter(part.origins), "file"))
+            part.member_id = _guess_member(part, owners)
+
+
+def _guess_member(part: _Part, owners: Mapping[str, set[str]]) -> str:
+    """Return the only member that shares an origin with the part, or else a key that stands in for the id."""
+    for origin in part.origins:
+        if len(owners[origin]) == 1:
+            (owner,) = owners[origin]
+            return owner
+    if part.file.member_id:
+        return part.file.member_id
+    return part.origins[0] if part.origins else "file"
 
 
 def _mentioned(entries: Iterable[LineEntry]) -> set[str]:
@@ -241,40 +267,47 @@ def _by_cluster(parts: list[_Part]) -> dict[str, list[_Part]]:
             part.cluster_id = part.follows.cluster_id
         if part.cluster_id:
             clusters[part.cluster_id].append(part)
+
     # Two clusters can have the same member ids, so a file of the same origin counts more than an id.
     homes: dict[tuple[str, str], str] = {}
-    for cluster_id, known in sorted(clusters.items(), key=lambda item: sum(len(part.entries) for part in item[1])):
-        for part in known:
-            homes.update({("", other): cluster_id for other in _mentioned(part.entries)})
-            homes.update({(origin, part.member_id): cluster_id for origin in ("own", *_Part(part.file).origins)})
-    largest = max(clusters, key=lambda key: sum(len(part.entries) for part in clusters[key]), default="")
-    is_listed = any(entry.tag is Tag.CONFIG for part in clusters.get(largest, ()) for entry in part.entries)
+    for cluster_id in sorted(clusters, key=lambda cluster_id: _line_count(clusters[cluster_id])):  # the largest wins
+        for part in clusters[cluster_id]:
+            homes.update({("mentioned", peer): cluster_id for peer in _mentioned(part.entries)})
+            homes.update({(origin, part.member_id): cluster_id for origin in ("own", *_file_origins(part.file))})
+
+    largest = max(clusters, key=lambda cluster_id: _line_count(clusters[cluster_id]), default="")
+    has_member_list = any(entry.tag is Tag.CONFIG for part in clusters.get(largest, ()) for entry in part.entries)
     for part in parts:
         if not part.cluster_id:
             peers = sorted(_mentioned(part.entries))
-            keys = [(origin, part.member_id) for origin in (*_Part(part.file).origins, "own", "")]
-            keys += [(origin, peer) for origin in ("own", "") for peer in peers]
-            fallback = "" if is_listed and peers and as_id(part.member_id) else largest
-            clusters[next((homes[key] for key in keys if key in homes), fallback)].append(part)
+            keys = [(origin, part.member_id) for origin in (*_file_origins(part.file), "own", "mentioned")]
+            keys += [(origin, peer) for origin in ("own", "mentioned") for peer in peers]
+            fallback = "" if has_member_list and peers and as_id(part.member_id) else largest
+            home = next((homes[key] for key in keys if key in homes), fallback)
+            clusters[home].append(part)
     return clusters
 
 
-def _cluster_logs(cluster_id: str, parts: list[_Part], known: Mapping[str, str]) -> ClusterLogs:
+def _cluster_logs(cluster_id: str, parts: list[_Part], known_names: Mapping[str, str]) -> ClusterLogs:
     by_member: dict[str, list[_Part]] = defaultdict(list)
     for part in sorted(parts, key=lambda part: part.span):
         by_member[part.member_id].append(part)
-    logs = {member_id: _member_log(member_id, own) for member_id, own in sorted(by_member.items())}
-    names = _names(by_member, logs, known)
+
+    logs = {member_id: _member_log(member_id, own_parts) for member_id, own_parts in sorted(by_member.items())}
+    names = _names(by_member, logs, known_names)
     for log in logs.values():
         log.name = names[log.member_id]
+
+    mixed_files = sorted({part.file.name for part in parts if part.is_mixed})
     remarks = [
         f"{name} mixes the lines of several members. Only those that name their member were used."
-        for name in sorted({part.file.name for part in parts if part.is_mixed})
+        for name in mixed_files
     ]
     return ClusterLogs(cluster_id, logs, names, remarks)
 
 
 def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
+    # Files can overlap. Of the equal lines at one time, only those of the first part count.
     tagged = sorted(((entry, part) for part in parts for entry in part.entries), key=lambda pair: pair[0].at_ns)
     entries: list[LineEntry] = []
     sources: dict[tuple[str, str], _Part] = {}
@@ -283,70 +316,79 @@ def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
             sources.clear()
         if sources.setdefault((entry.line.msg, entry.peer), part) is part:
             entries.append(entry)
+
     spans = {part: part.span for part in parts}
     # Between two processes in one file, the log is there although nothing was written.
     restarts = [(spans[part.follows][0], span[1]) for part, span in spans.items() if part.follows in spans]
     starts_ns = [entry.at_ns for entry in entries if entry.tag is Tag.START]
     covered = merge_spans([*spans.values(), *(span for span in restarts if span[0] <= span[1])], _ROTATION_NS)
-    between = [
-        (before[1], after[0])
-        for before, after in pairwise(covered)
-        if after[0] - before[1] <= _RESTART_NS and any(0 <= at_ns - after[0] <= 2 * NS for at_ns in starts_ns)
-    ]
+    restart_gaps = []
+    for (_, since_ns), (until_ns, _) in pairwise(covered):
+        if until_ns - since_ns <= _RESTART_NS and any(0 <= at_ns - until_ns <= 2 * NS for at_ns in starts_ns):
+            restart_gaps.append((since_ns, until_ns))
+
     written = merge_spans((span for part in parts for span in part.written), NS)
     host = next((part.file.host for part in reversed(parts) if part.file.host), "")
-    log = MemberLog(member_id, "", host, entries, [], written)
-    for first_ns, last_ns in merge_spans([*covered, *between], 0):
+    log = MemberLog(member_id, name="", host=host, entries=entries, covered=[], written=written)
+    for first_ns, last_ns in merge_spans([*covered, *restart_gaps], 0):
         holes = (hole for hole in find_holes(list(log.between(first_ns, last_ns))) if hole[0] < hole[1])
         edges = [first_ns, *chain.from_iterable(holes), last_ns]
         log.covered += zip(edges[::2], edges[1::2], strict=True)
     return log
 
 
-def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog], known: Mapping[str, str]) -> dict[str, str]:
+def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog], known_names: Mapping[str, str]) -> dict[str, str]:
     entries = [entry for log in logs.values() for entry in log.entries]
-    listed = _listed_names(entries)
-    owners = Counter(name for own in parts.values() for name in {(part.file.name, part.file.host) for part in own})
+    listed_names = _listed_names(entries)
+    members_per_file = Counter[tuple[str, str]]()
+    for own_parts in parts.values():
+        members_per_file.update({(part.file.name, part.file.host) for part in own_parts})
+
     names = {}
-    for member_id in sorted({*logs, *known, *_mentioned(entries)}):
-        own = parts.get(member_id, [])[::-1]
-        files = [part.file for part in own if owners[part.file.name, part.file.host] == 1]
-        choices = [*(part.name for part in own), listed.get(member_id, ""), *(file.host for file in files)]
+    for member_id in sorted({*logs, *known_names, *_mentioned(entries)}):
+        own_parts = parts.get(member_id, [])[::-1]
+        files = [part.file for part in own_parts if members_per_file[part.file.name, part.file.host] == 1]
+        choices = [*(part.name for part in own_parts), listed_names.get(member_id, ""), *(file.host for file in files)]
         choices += [_SUFFIXES.sub("", file.name.rpartition("/")[2]) for file in files if " " not in file.name]
-        cleaned = ("".join(filter(str.isprintable, choice[:_MAX_NAME])).strip("- ") for choice in choices)
-        names[member_id] = known.get(member_id) or next(filter(None, cleaned), as_id(member_id) or "etcd")
+        clean_choices = ("".join(filter(str.isprintable, choice[:_MAX_NAME])).strip("- ") for choice in choices)
+        logged_name = next(filter(None, clean_choices), "")
+        names[member_id] = known_names.get(member_id) or logged_name or as_id(member_id) or "etcd"
     return _distinct(names, logs, entries)
 
 
 def _listed_names(entries: list[LineEntry]) -> dict[str, str]:
     """Return the names from the option `initial-cluster`, whose addresses other lines have with their ids."""
-    names: dict[str, str] = {}
-    ids: dict[str, str] = {}
+    names_by_url: dict[str, str] = {}
+    urls_by_id: dict[str, str] = {}
     for entry in entries:
         fields = entry.line.fields
         if entry.tag is Tag.START:
             pairs = (pair.partition("=") for pair in str(fields.get("initial-cluster", "")).split(","))
-            names.update({url: name for name, _equals, url in pairs})
+            names_by_url.update({url: name for name, _equals, url in pairs})
         elif entry.tag in {Tag.OTHER, Tag.ADDED}:
             for id_field, urls_field in _PEER_URLS:
                 if urls_field in fields and (url := _URL.search(str(fields[urls_field]))):
-                    ids[as_id(fields.get(id_field))] = url[0]
-    return {member_id: names[url] for member_id, url in ids.items() if url in names}
+                    urls_by_id[as_id(fields.get(id_field))] = url[0]
+    return {member_id: names_by_url[url] for member_id, url in urls_by_id.items() if url in names_by_url}
 
 
 def _distinct(names: dict[str, str], logs: dict[str, MemberLog], entries: list[LineEntry]) -> dict[str, str]:
     """Add the id to names that several members had at the same time."""
-    shared = set[str]()
+    shared_names = set[str]()
     configs = {read_config(entry.line).members for entry in entries if entry.tag is Tag.CONFIG}
     for members in configs:
-        shared |= {name for name, count in Counter(names[member] for member in members).items() if count > 1}
-    ordered = sorted(logs.values(), key=lambda log: (names[log.member_id], log.covered[0]))
-    for member_log, other in pairwise(ordered):
-        if names[member_log.member_id] == names[other.member_id] and (
-            not configs or other.covered[0][0] < member_log.covered[-1][1]
-        ):
-            shared.add(names[member_log.member_id])
-    return {
-        member_id: f"{name}-{as_id(member_id)[:6] or number}" if name in shared else name
-        for number, (member_id, name) in enumerate(names.items(), 1)
-    }
+        counts = Counter(names[member] for member in members)
+        shared_names |= {name for name, count in counts.items() if count > 1}
+
+    ordered_logs = sorted(logs.values(), key=lambda log: (names[log.member_id], log.covered[0]))
+    for log, following in pairwise(ordered_logs):
+        name = names[log.member_id]
+        has_overlap = following.covered[0][0] < log.covered[-1][1]
+        if name == names[following.member_id] and (has_overlap or not configs):
+            shared_names.add(name)
+
+    distinct_names = dict(names)
+    for number, (member_id, name) in enumerate(names.items(), 1):
+        if name in shared_names:
+            distinct_names[member_id] = f"{name}-{as_id(member_id)[:6] or number}"
+    return distinct_names

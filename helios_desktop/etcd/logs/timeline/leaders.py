@@ -135,13 +135,15 @@ class ClusterPast:
         if not self._all_configs:
             gone = {entry.peer for entry in entries if entry.tag is Tag.REMOVED}
             return MemberIds(frozenset(filter(as_id, self.names)) - gone)
+
         first_ns, first = self._all_configs[0]
-        runs = [run for timeline in self.timelines.values() for run in timeline.runs]
+        runs = (run for timeline in self.timelines.values() for run in timeline.runs)
         edits = [edit for run in runs for edit in run.edits if edit.at_ns <= first_ns + DELAY_NS]
         added = {edit.peer for edit in edits if edit.tag is Tag.ADDED}
-        earlier = {edit.peer for edit in edits if edit.tag is Tag.REMOVED}
-        earlier |= {entry.peer for entry in entries if entry.tag in {Tag.ASKED, Tag.LOST} and entry.at_ns < first_ns}
-        return MemberIds((first.voters | earlier) - added, first.learners - added)
+        removed = {edit.peer for edit in edits if edit.tag is Tag.REMOVED}
+        earlier_entries = (entry for entry in entries if entry.at_ns < first_ns)
+        mentioned = {entry.peer for entry in earlier_entries if entry.tag in {Tag.ASKED, Tag.LOST}}
+        return MemberIds((first.voters | removed | mentioned) - added, first.learners - added)
 
     def _leaderships(self) -> list[LoggedLeadership]:
         # After a restore, the terms begin again.

@@ -3,7 +3,7 @@
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.etcd.logs.parse.messages import duration_ns
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, read_config
@@ -40,6 +40,15 @@ class Timers:
         return noticed_ns - 2 * self.longest_ns - self.heartbeat_ns, noticed_ns - self.shortest_ns + 2 * heartbeat_ns
 
 
+class RaftState(NamedTuple):
+    """The term and the leader of a member from `at_ns` on. They are 0 and "" if there is none, or if unknown."""
+
+    at_ns: int
+    entry: LineEntry
+    term: int
+    leader: str
+
+
 @dataclass(slots=True, eq=False)
 class Run:
     """One process, or what the log has of it.
@@ -70,8 +79,7 @@ class Run:
     term: int = 0
     shows_raft: bool = False
     """Its lines include the level of elections and new connections, so that their absence means something."""
-    states: list[tuple[int, LineEntry, int, str]] = field(default_factory=list)
-    """When the member got which term and leader, and the line. They are 0 and "" if there is none, or if unknown."""
+    states: list[RaftState] = field(default_factory=list)
 
 
 @dataclass(slots=True, eq=False)
@@ -282,27 +290,33 @@ class _Follower:
     def _look_back(self, entry: LineEntry) -> None:
         """Infer the state in which a log without a start begins. Any change since then would have been logged."""
         run = self._run
+        if self._first_leaving is None and entry.tag in _LEAVING:
+            self._first_leaving = entry
         first = self._first_leaving
-        if first is None and entry.tag in _LEAVING:
-            first = self._first_leaving = entry
+
         leader = entry.peer if entry.tag in {Tag.LOST, Tag.TAKES_OVER} else ""
         if entry.tag is Tag.ELECTED and " from " in entry.line.msg:
             leader = entry.line.msg.partition(" from ")[2].partition(" ")[0].lstrip("0")
         elif first is None and entry.tag is Tag.HANDS_OVER:
             leader = self._own
         if not leader:
-            self._is_known = entry.tag in {Tag.ELECTED, Tag.LEADER} or (
-                first is not None and entry.at_ns - first.at_ns > NS and entry.tag in _LEAVING
-            )
+            has_left_earlier = first is not None and entry.at_ns - first.at_ns > NS
+            self._is_known = entry.tag in {Tag.ELECTED, Tag.LEADER} or (has_left_earlier and entry.tag in _LEAVING)
             return
+
         self._is_known = True
         first = first or entry
-        term = first.term - (first.tag is Tag.CANDIDATE) if first.tag is not Tag.STEPPED_DOWN else entry.term
         if first.tag in {Tag.LOST, Tag.ELECTED} or first.at_ns - run.since_ns < NS // 100:
             return  # the log can begin between the lines of one change
-        stay = Stay(self._own, run, term, leader, entry, run.since_ns, is_begin_seen=False)
-        self._stays.append(stay)
-        run.states[:] = [(run.since_ns, entry, term, leader)]
+
+        if first.tag is Tag.STEPPED_DOWN:
+            term = entry.term
+        elif first.tag is Tag.CANDIDATE:
+            term = first.term - 1  # a candidate has already raised its term
+        else:
+            term = first.term
+        self._stays.append(Stay(self._own, run, term, leader, entry, run.since_ns, is_begin_seen=False))
+        run.states[:] = [RaftState(run.since_ns, entry, term, leader)]
         if first.tag is not Tag.HANDS_OVER:
             self._leave(first)
 
@@ -338,11 +352,12 @@ class _Follower:
             stay.ballot = self._ballot
             if self._pre_vote is not None and self._pre_vote.term == entry.term - 1:
                 stay.pre_vote = self._pre_vote
-        self._ballot = self._pre_vote = None
+        self._ballot = None
+        self._pre_vote = None
         self._stays.append(stay)
         self._set(entry, entry.term, leader)
 
     def _set(self, entry: LineEntry, term: int, leader: str) -> None:
         states = self._run.states
-        if not states or states[-1][2:] != (term, leader):
-            states.append((entry.at_ns, entry, term, leader))
+        if not states or states[-1].term != term or states[-1].leader != leader:
+            states.append(RaftState(entry.at_ns, entry, term, leader))
