@@ -43,18 +43,15 @@ def covers(facts: Facts, measurements: Sequence[Measurement]) -> bool:
 def standstill(facts: Facts, report: MemberReport) -> list[Measurement]:
     """Return the last measurements in which a member responded, but neither synced its log nor sent Raft messages."""
     is_alone = len(facts.members) == 1  # then it never sends any, and syncs only for writes
-    return streak(
-        report,
-        lambda measurement: (
-            not (
-                measurement.syncs
-                or measurement.sent_bytes
-                or measurement.is_defragmenting
-                or measurement.delay_ms >= PROMPT_MS
-            )
-            and (not is_alone or measurement.pending or measurement.failed)
-        ),
-    )
+
+    def is_still(measurement: Measurement) -> bool:
+        if measurement.syncs or measurement.sent_bytes:
+            return False
+        if measurement.is_defragmenting or measurement.delay_ms >= PROMPT_MS:
+            return False
+        return not is_alone or bool(measurement.pending or measurement.failed)
+
+    return streak(report, is_still)
 
 
 def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measurement]:

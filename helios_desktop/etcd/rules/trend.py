@@ -24,16 +24,21 @@ def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], sp
     """
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None
+
     since_ns = trend[-1].at_ns - span_ns
-    known = [(amount, usage) for usage in trend if usage.at_ns > since_ns and (amount := value(usage)) is not None]
+    samples = []
     parts: list[list[tuple[int, int]]] = [[] for _part in range(_PARTS)]
-    for amount, usage in known:
-        parts[min(_PARTS - 1, (usage.at_ns - since_ns) * _PARTS // span_ns)].append((amount, usage.at_ns))
+    for usage in trend:
+        if usage.at_ns > since_ns and (amount := value(usage)) is not None:
+            samples.append(usage)
+            index = min(_PARTS - 1, (usage.at_ns - since_ns) * _PARTS // span_ns)
+            parts[index].append((amount, usage.at_ns))
     if not all(parts):
         return None
+
     per_ns = min(
         (after - before) / max(1, after_ns - before_ns)
         for extreme in (min, max)
         for (before, before_ns), (after, after_ns) in pairwise(map(extreme, parts))
     )
-    return SteadyRise(known[0][1], known[-1][1], per_ns) if per_ns > 0 else None
+    return SteadyRise(samples[0], samples[-1], per_ns) if per_ns > 0 else None

@@ -20,45 +20,50 @@ _CONFIRMATIONS: Final = 3
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    if facts.recent(cause="split_brain") is None and (
-        found := _by_hashes(facts) or _by_revisions(facts) or _by_alarm(facts)
-    ):
-        yield found
+    if facts.recent(cause="split_brain") is not None:
+        return
+    if finding := _by_hashes(facts) or _by_revisions(facts) or _by_alarm(facts):
+        yield finding
 
 
 def _by_hashes(facts: Facts) -> Finding | None:
-    compared = confirmed_difference(facts.state)
-    if compared is None:
+    comparison = confirmed_difference(facts.state)
+    if comparison is None:
         return None
-    largest, *others = compared.groups
+    largest, *others = comparison.groups
     minority = sorted_names(node for group in others for node in group if node in facts.members)
     return Finding(
         nodes=tuple(minority) if len(largest) > len(others[0]) else (),
-        text=compared.text,
+        text=comparison.text,
         level=Health.CRITICAL,
-        evidence=compared.evidence.observation,
-        since_ns=compared.evidence.at_ns,
-        detail=f"{' / '.join(', '.join(group) for group in compared.groups)} at revision {compared.revision}",
+        evidence=comparison.evidence.observation,
+        since_ns=comparison.evidence.at_ns,
+        detail=f"{' / '.join(', '.join(group) for group in comparison.groups)} at revision {comparison.revision}",
     )
 
 
 def _by_revisions(facts: Facts) -> Finding | None:
     reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
-    seen = {pair for report in reports.values() for pair in _revisions(report)}
-    if len(dict(seen)) == len(seen):
+    revisions = {pair for report in reports.values() for pair in _revisions(report)}
+    if len(dict(revisions)) == len(revisions):
         return None  # each position has one revision
-    needed = 1 if (earlier := facts.recent(cause="data_differs")) and earlier.value else _CONFIRMATIONS
+
+    earlier = facts.recent(cause="data_differs")
+    confirmations = 1 if earlier and earlier.value else _CONFIRMATIONS
     pairs = {}
     for node, other in permutations(reports, 2):
         missing = _missing_revisions(reports[node], reports[other])
-        if len(missing) >= needed and min(missing[-_CONFIRMATIONS:]) > 0:
+        if len(missing) >= confirmations and min(missing[-_CONFIRMATIONS:]) > 0:
             pairs[node, other] = missing[-1]
     if not pairs:
         return None
+
     (node, other), count = next(iter(pairs.items()))
-    (odd, most), (_second, fewer) = Counter(member for pair in pairs for member in pair).most_common(2)
+    # A member is named only if it differs from more members than any other does.
+    differences = Counter(member for pair in pairs for member in pair)
+    (suspect, most), (_runner_up, second_most) = differences.most_common(2)
     return Finding(
-        nodes=(odd,) if most > fewer else (),
+        nodes=(suspect,) if most > second_most else (),
         text=f"{node} has applied the same entries as {other}, but its revision is lower by {count}.",
         level=Health.CRITICAL,
         evidence=reports[node].last_report,
@@ -99,9 +104,9 @@ def _by_alarm(facts: Facts) -> Finding | None:
 def _is_compared(facts: Facts, node: str) -> bool:
     reports = {member: observer.report for member, observer in facts.evidence.valid.items()}
     own = reports.pop(node, None)
-    return own is not None and (
-        len(facts.members) == 1 or any(_missing_revisions(own, report) for report in reports.values())
-    )
+    if own is None:
+        return False
+    return len(facts.members) == 1 or any(_missing_revisions(own, report) for report in reports.values())
 
 
 RULE = Rule(

@@ -6,7 +6,7 @@ database, and its memory has doubled or is far above what the database needs. Ba
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
@@ -28,76 +28,96 @@ _BEFORE_NS: Final = 180 * NS
 """The usual memory is the lowest in this time. Our choice: `MemberReport.trend` is detailed for 3 min."""
 
 
-def _large_reads(measurements: Sequence[Measurement]) -> tuple[list[Measurement], int, int]:
-    """Return the measurements with large reads, the bytes that were sent for them at least, and their number.
+class _LargeReads(NamedTuple):
+    """The measurements with large reads, the bytes that were sent for them at least, and the number of reads."""
+
+    measurements: list[Measurement]
+    sent_bytes: int
+    read_count: int
+
+
+def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
+    """Return the large reads in these measurements; None if they are too few or too small.
 
     A response is counted when it is ready, which can be seconds before its bytes are.
     """
     if sum(measurement.client_bytes for measurement in measurements) < _MIN_BYTES:
-        return [], 0, 0
-    sizes = (
+        return None
+
+    put_sizes = (
         measurement.put_bytes // measurement.puts
         for measurement in measurements
         if measurement.puts and measurement.put_bytes
     )
-    event_bytes = 2 * max(sizes, default=MB) + 100  # an event can also have the previous value of its key
+    event_bytes = 2 * max(put_sizes, default=MB) + 100  # an event can also have the previous value of its key
 
     def read_bytes(measurement: Measurement) -> int:
         events = measurement.watch_events or measurement.watch_responses
         return measurement.client_bytes - events * event_bytes - measurement.backup_parts * _BACKUP_PART_BYTES
 
-    heavy = [
-        measurement
-        for measurement in measurements
-        if read_bytes(measurement) * NS > _HEAVY_PER_S * (measurement.at_ns - (measurement.since_ns or 0))
-    ]
-    read = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))
-    earlier = [before for before, measurement in pairwise(measurements) if measurement in heavy and before not in heavy]
-    reads = sum(measurement.reads for measurement in (*earlier, *heavy))
-    return (heavy, read, reads) if reads and read >= max(_MIN_BYTES, _LARGE_BYTES * reads) else ([], 0, 0)
+    def is_heavy(measurement: Measurement) -> bool:
+        interval_ns = measurement.at_ns - (measurement.since_ns or 0)
+        return read_bytes(measurement) * NS > _HEAVY_PER_S * interval_ns
+
+    heavy = list(filter(is_heavy, measurements))
+    sent_bytes = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))
+    just_before = [before for before, after in pairwise(measurements) if after in heavy and before not in heavy]
+    read_count = sum(measurement.reads for measurement in (*just_before, *heavy))
+    if read_count == 0 or sent_bytes < max(_MIN_BYTES, _LARGE_BYTES * read_count):
+        return None
+    return _LargeReads(heavy, sent_bytes, read_count)
 
 
 def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
     """Return the memory of the process before that time, and its peak since then; 0 for unknown."""
-    first_ns = max(since_ns - _BEFORE_NS, 0 if report.restart is None else report.restart.at_ns)
-    earlier = [
-        usage.memory_bytes for usage in report.trend if first_ns <= usage.at_ns <= since_ns and usage.memory_bytes
-    ]
-    peak = max(measurement.memory_bytes or 0 for measurement in report.measurements if measurement.at_ns > since_ns)
-    return min(earlier, default=peak), peak
+    restart_ns = 0 if report.restart is None else report.restart.at_ns
+    first_ns = max(since_ns - _BEFORE_NS, restart_ns)
+    before = (usage.memory_bytes for usage in report.trend if first_ns <= usage.at_ns <= since_ns)
+    after = (measurement.memory_bytes for measurement in report.measurements if measurement.at_ns > since_ns)
+    peak = max(size or 0 for size in after)
+    return min(filter(None, before), default=peak), peak
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.observers.items():
         report = observer.report
-        heavy, read, reads = _large_reads(report.measurements)
-        if not heavy or report.measurements[-1].at_ns - heavy[-1].at_ns >= _LINGERS_NS:
+        large_reads = _large_reads(report.measurements)
+        if large_reads is None:
             continue
+        heavy, sent_bytes, read_count = large_reads
+        if report.measurements[-1].at_ns - heavy[-1].at_ns >= _LINGERS_NS:
+            continue
+
         since_ns = start_ns(heavy)
-        used = heavy[-1].used_bytes or read
-        usual, peak = _memory(report, since_ns)
-        has_grown = peak - usual >= max(usual, _MIN_MEMORY)
-        is_repeated = read >= 3 * used
+        database_bytes = heavy[-1].used_bytes or sent_bytes
+        usual_memory, peak_memory = _memory(report, since_ns)
+        has_grown = peak_memory - usual_memory >= max(usual_memory, _MIN_MEMORY)
+        is_repeated = sent_bytes >= 3 * database_bytes
         has_slow_disk = any(kind.slow for measurement in report.measurements[-3:] for kind in measurement.writes)
         is_slow = facts.writes.writes is Writes.SLOW and node in facts.writes.troubled and not has_slow_disk
+
         is_current = bool(facts.evidence.measurements(node)) and not facts.members[node].is_lost
         if is_current:
+            if facts.recent(node, "slow_disk") is not None:
+                continue  # large reads explain a lack of processor time, but no slow disk, which must not be hidden
             # If the reads began before the monitor, the usual memory is unknown.
-            is_swollen = has_grown or (read >= 10 * used and peak >= 2 * _MIN_MEMORY + 4 * used)
-            is_found = is_slow or (is_repeated and (is_swollen or facts.recent(node, "large_reads") is not None))
-            # They explain a lack of processor time, but no slow disk, which must not be hidden.
-            is_found &= facts.recent(node, "slow_disk") is None
+            is_swollen = sent_bytes >= 10 * database_bytes and peak_memory >= 2 * _MIN_MEMORY + 4 * database_bytes
+            is_strained = has_grown or is_swollen or facts.recent(node, "large_reads") is not None
+            is_harmed = is_slow or (is_repeated and is_strained)
         else:
-            is_found = has_grown and facts.members[node].is_lost and facts.recent(node, "stopped") is not None
-        if not is_found:
+            is_harmed = has_grown and facts.members[node].is_lost and facts.recent(node, "stopped") is not None
+        if not is_harmed:
             continue
+
         within = age_text(max(NS, heavy[-1].at_ns - since_ns))
-        text = f"{node} sent {size_text(read)} for {count_text(reads, 'read')} within {within}."
-        clues = [Clue(kind="large_reads", node=node, text=text, message=report.measured, value=read)]
-        if peak:
-            memory = f"rose from {size_text(usual)} to" if has_grown else "reached"
-            memory = f"The memory of {node} {memory} {size_text(peak)}."
-            clues.append(Clue(kind="large_reads:memory", node=node, text=memory, message=report.measured, value=peak))
+        text = f"{node} sent {size_text(sent_bytes)} for {count_text(read_count, 'read')} within {within}."
+        clues = [Clue(kind="large_reads", node=node, text=text, message=report.measured, value=sent_bytes)]
+        if peak_memory:
+            change = f"rose from {size_text(usual_memory)} to" if has_grown else "reached"
+            text = f"The memory of {node} {change} {size_text(peak_memory)}."
+            clues.append(
+                Clue(kind="large_reads:memory", node=node, text=text, message=report.measured, value=peak_memory)
+            )
         yield Finding(
             nodes=(node,),
             text=" ".join(clue.text for clue in clues),
@@ -106,8 +126,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
             since_ns=since_ns,
             until_ns=None if is_current else heavy[-1].at_ns,
             is_probable=is_current and not is_repeated,
-            detail=f"{size_text(read)} read",
-            value=read,
+            detail=f"{size_text(sent_bytes)} read",
+            value=sent_bytes,
             clues=tuple(clues),
         )
 
@@ -126,8 +146,9 @@ _PAGE: Final = Step(
 def _sent_to_clients(report: MemberReport) -> float | None:
     # A counter that did not rise is not recorded, so only the gauges that are read with it show that it was read.
     last = report.measurements[-1]
-    is_measured = last.memory_bytes is not None or last.keys is not None
-    return per_second(report, lambda measurement: measurement.client_bytes) if is_measured else None
+    if last.memory_bytes is None and last.keys is None:
+        return None
+    return per_second(report, lambda measurement: measurement.client_bytes)
 
 
 RULE = Rule(
@@ -161,7 +182,8 @@ RULE = Rule(
             key="memory",
             title="Memory",
             unit="B",
-            explanation="The resident memory of each member, which includes the parts of the database that it has read.",
+            explanation="The resident memory of each member, "
+            "which includes the parts of the database that it has read.",
             value=lambda report: report.measurements[-1].memory_bytes,
         ),
     ),

@@ -22,28 +22,33 @@ _LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * N
 
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
     """Return the sample from which the watchers have risen; None if they have not."""
+    margin = 2 if is_open else 1
     for span_ns, (least, share) in _LEAKS.items():
         rise = steady_rise(report.trend, lambda usage: usage.watchers, span_ns)
-        if rise and rise.per_ns * span_ns >= max(least, share * (rise.first.watchers or 0)) / (2 if is_open else 1):
+        if rise is None:
+            continue
+        min_rise = max(least, share * (rise.first.watchers or 0))
+        if rise.per_ns * span_ns >= min_rise / margin:
             return rise.first
+
     first = report.trend[0]
     last = report.measurements[-1]
-    if first.watchers is None or last.watchers is None:
+    if first.watchers is None or last.watchers is None or last.watchers < first.watchers + 2 * _MANY:
         return None
     is_swollen = (last.memory_bytes or 0) >= 1.5 * (first.memory_bytes or 0) > 0
-    is_jump = is_swollen and last.watchers >= max(first.watchers + 2 * _MANY, 3 * first.watchers)
-    return first if is_jump or (is_open and last.watchers >= first.watchers + 2 * _MANY) else None
+    is_jump = is_swollen and last.watchers >= 3 * first.watchers
+    return first if is_jump or is_open else None
 
 
 def _added_in_cluster(facts: Facts, since_ns: int) -> int:
     """Return by how many the watchers of all members have risen. A member that is down has lost its watchers."""
     added = 0
     for node, observer in facts.evidence.observers.items():
-        earlier = [usage.watchers or 0 for usage in observer.report.trend if usage.at_ns <= since_ns + NS]
+        earlier = [usage for usage in observer.report.trend if usage.at_ns <= since_ns + NS]
         if earlier:
-            added += (
-                sum(measurement.watchers or 0 for measurement in facts.evidence.measurements(node)[-1:]) - earlier[-1]
-            )
+            measurements = facts.evidence.measurements(node)
+            watchers = measurements[-1].watchers if measurements else 0
+            added += (watchers or 0) - (earlier[-1].watchers or 0)
     return added
 
 
@@ -54,9 +59,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if last.watchers is None or last.watchers < _MANY or not report.trend:
             continue
         first = _before_leak(report, is_open=is_open)
-        before = 0 if first is None else first.watchers or 0
-        if first is None or not 0 < last.watchers - before <= 2 * _added_in_cluster(facts, first.at_ns):
+        if first is None:
             continue
+        before = first.watchers or 0
+        if not 0 < last.watchers - before <= 2 * _added_in_cluster(facts, first.at_ns):
+            continue
+
         text = f"Within {rough_age_text(last.at_ns - first.at_ns)}, the watchers on {node} rose"
         text += f" from {count_text(before)} to {count_text(last.watchers)}."
         if first.memory_bytes and last.memory_bytes and last.memory_bytes > first.memory_bytes:

@@ -20,17 +20,17 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if not is_behind(facts.evidence, node):
             continue
         synced = [measurement for measurement in report.measurements[-3:] if measurement.sync_ms is not None]
-        if (
-            not synced
-            or synced[-1].is_receiving_snapshot
-            or min(measurement.sync_ms or 0 for measurement in synced) >= _FAST_SYNC_MS
-        ):
+        if not synced or synced[-1].is_receiving_snapshot:
             continue
+        if min(measurement.sync_ms or 0 for measurement in synced) >= _FAST_SYNC_MS:
+            continue
+
         behind = unchanged(report, lambda status: status.unapplied > 0)
         # A member that applies nothing at all has another problem, and its first step after that only catches up.
         steps = len({status.applied_index for status in behind}) - 1
         was_stuck = facts.recent(node, "not_applying") is not None
-        if steps > was_stuck:
+        min_steps = 2 if was_stuck else 1
+        if steps >= min_steps:
             is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
             if was_stuck and is_shrinking:
                 continue  # it may only be catching up

@@ -18,48 +18,61 @@ _VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
 
 
 def _versions(facts: Facts) -> dict[str, tuple[int, ...]]:
-    statuses = {node: status for node in facts.members if (status := facts.evidence.status(node)) is not None}
-    matches = {node: _VERSION.match(status.version) for node, status in sorted(statuses.items())}
-    return {node: tuple(map(int, match.groups())) for node, match in matches.items() if match}
+    versions = {}
+    for node in sorted(facts.members):
+        status = facts.evidence.status(node)
+        if status is not None and (match := _VERSION.match(status.version)):
+            versions[node] = tuple(map(int, match.groups()))
+    return versions
 
 
 def _running_since_ns(facts: Facts, node: str) -> int:
     """Return a time since which the process has certainly run. Without its uptime, that is the time of connecting."""
     observer = facts.evidence.valid[node]
-    started = observer.report.started_ns
-    is_current = started is not None and started.at_ns >= (observer.connection.opened_ns or 0)
-    return started.value if started and is_current else observer.connection.opened_ns or facts.now_ns
+    start = observer.report.started_ns
+    opened_ns = observer.connection.opened_ns
+    if start is not None and start.at_ns >= (opened_ns or 0):
+        return start.value
+    return opened_ns or facts.now_ns
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     versions = _versions(facts)
     if len(set(versions.values())) < 2:
         return
-    # A member that is down may be getting its upgrade.
-    is_upgrading = len(versions) < len(facts.members) and any(
-        member.is_lost and facts.now_ns - (member.since_ns or 0) < _UPGRADE_NS for member in facts.members.values()
-    )
-    is_upgrading |= facts.now_ns - max(_running_since_ns(facts, node) for node in versions) < _UPGRADE_NS
+
+    changes_ns = [_running_since_ns(facts, node) for node in versions]
+    if len(versions) < len(facts.members):
+        # A member that is down may be getting its upgrade.
+        lost_members = (member for member in facts.members.values() if member.is_lost)
+        changes_ns += (member.since_ns or 0 for member in lost_members)
+    is_upgrading = facts.now_ns - max(changes_ns) < _UPGRADE_NS
     if is_upgrading and facts.recent(cause="mixed_versions") is None:
         return
-    names = {node: ".".join(map(str, version)) for node, version in sorted(versions.items(), key=lambda item: item[1])}
-    groups = {name: [node for node in names if names[node] == name] for name in names.values()}
+
+    nodes_by_version: dict[str, list[str]] = {}
+    for node, version in sorted(versions.items(), key=lambda item: item[1]):
+        nodes_by_version.setdefault(".".join(map(str, version)), []).append(node)
+    listing = "; ".join(f"{version} on {members_text(nodes)}" for version, nodes in nodes_by_version.items())
+    clues = tuple(
+        Clue(
+            kind=f"mixed_versions:{version}",
+            text=f"{nodes[0]} reports the version {version}.",
+            message=facts.evidence.valid[nodes[0]].report.last_report,
+        )
+        for version, nodes in nodes_by_version.items()
+    )
+
     oldest = min(versions.values())
     newest = max(versions.values())
+    outdated_nodes = tuple(node for node, version in versions.items() if version != newest)
     yield Finding(
-        nodes=tuple(node for node, version in versions.items() if version != newest),
-        text=f"The versions differ: {'; '.join(f'{name} on {members_text(on)}' for name, on in groups.items())}.",
+        nodes=outdated_nodes,
+        text=f"The versions differ: {listing}.",
         # The cluster keeps to the protocol of its oldest minor version, and etcd supports that only for an upgrade.
         level=Health.HEALTHY if oldest[:2] == newest[:2] else Health.DEGRADED,
-        detail=" and ".join(groups),
-        clues=tuple(
-            Clue(
-                kind=f"mixed_versions:{name}",
-                text=f"{on[0]} reports the version {name}.",
-                message=facts.evidence.valid[on[0]].report.last_report,
-            )
-            for name, on in groups.items()
-        ),
+        detail=" and ".join(nodes_by_version),
+        clues=clues,
     )
 
 

@@ -29,13 +29,16 @@ _COUNTS_WITHOUT_MEMBER: Final = 4  # by then, the other end has counted its link
 
 def _find(facts: Facts) -> Iterator[Finding]:
     reports = dict(measured_members(facts))
-    missing = {node: count for node, report in reports.items() if (count := _unexplained(facts, node, report)) > 0}
+    unexplained = {node: _unexplained(facts, node, report) for node, report in reports.items()}
+    missing = {node: count for node, count in unexplained.items() if count > 0}
     peers = sum(member.is_started for member in facts.state.members.values()) - 1
+
     for node, count in missing.items():
         nodes = _ends(facts, missing, peers)
         report = reports[node]
-        counts = streak(report, lambda measurement: measurement.links is not None and measurement.links < peers)
-        if len(counts) >= (_COUNTS if nodes else _COUNTS_WITHOUT_MEMBER) or facts.recent(cause="broken_link"):
+        low_counts = streak(report, lambda measurement: measurement.links is not None and measurement.links < peers)
+        min_counts = _COUNTS if nodes else _COUNTS_WITHOUT_MEMBER
+        if len(low_counts) >= min_counts or facts.recent(cause="broken_link"):
             text = f"{node} has no connection to {plural(count, 'running member')}."
             since_ns = report.measurements[-1].links_since_ns
             yield Finding(nodes=nodes, text=text, evidence=report.measured, since_ns=since_ns)
@@ -43,22 +46,26 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
     """Return the member that all missing links have in common, or both ends of a cut. A count names no peer."""
-    if named := tuple(node for node in missing if facts.recent(node, "broken_link", CALM_NS)):
-        return named
+    earlier_ends = tuple(node for node in missing if facts.recent(node, "broken_link", CALM_NS))
+    if earlier_ends:
+        return earlier_ends
     if facts.leadership.leader is None or _disturbed(facts):
         return ()
-    if several := tuple(node for node, count in missing.items() if count > 1):
-        return several
-    if len(missing) == peers > 2:
+
+    common_ends = tuple(node for node, count in missing.items() if count > 1)
+    if common_ends:
+        return common_ends
+    if peers > 2 and len(missing) == peers:  # all members but one miss a link
         return tuple(node for node, member in facts.state.members.items() if member.is_started and node not in missing)
+
     # A cut does not come and go, and a follower that is cut from its leader is partitioned.
-    has_returned = any(
-        before.links is not None and before.links < (after.links or 0)
-        for node in facts.members
-        for before, after in pairwise(facts.evidence.measurements(node))
-    )
-    is_calm = not has_returned and facts.writes.writes not in (Writes.SLOW, Writes.STOPPED)
-    return tuple(missing) if len(missing) == 2 and is_calm and facts.leadership.leader not in missing else ()
+    if len(missing) != 2 or facts.leadership.leader in missing:
+        return ()
+    steps = (step for node in facts.members for step in pairwise(facts.evidence.measurements(node)))
+    has_returned = any(before.links is not None and before.links < (after.links or 0) for before, after in steps)
+    if has_returned or facts.writes.writes in (Writes.SLOW, Writes.STOPPED):
+        return ()
+    return tuple(missing)
 
 
 def _disturbed(facts: Facts) -> set[str]:
@@ -66,9 +73,9 @@ def _disturbed(facts: Facts) -> set[str]:
 
     A full count does not show that their links are back: the delayed heartbeats of one link make up for another.
     """
-    recent = (span for span in facts.state.recent_findings if span.last_ns > facts.now_ns - _RECONNECT_NS)
-    found = {span.node for span in recent if span.is_lost or span.cause == "packet_loss"}
-    return found | {node for node in facts.members if dropouts_ns(facts, node)}
+    recent_spans = (span for span in facts.state.recent_findings if span.last_ns > facts.now_ns - _RECONNECT_NS)
+    nodes = {span.node for span in recent_spans if span.is_lost or span.cause == "packet_loss"}
+    return nodes | {node for node in facts.members if dropouts_ns(facts, node)}
 
 
 def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
@@ -77,16 +84,22 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
     last = report.measurements[-1]
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
         return 0
+
     settled_ns = last.links_since_ns - _FIRST_LINK_NS
-    present = {
-        member
-        for member, observer in evidence.valid.items()
-        if evidence.is_running(member, last.links_since_ns)
-        and observer.report.reported_ns > report.measurements[-2].at_ns
-        and (observer.report.started_ns is None or observer.report.started_ns.value <= settled_ns)
-        and not (facts.members[member].is_lost or (facts.leadership.exists and evidence.has_no_leader(member)))
-    } - _disturbed(facts)
-    return evidence.missing_links(node) - (len(facts.members) - len(present)) if node in present else 0
+    sound_members = set()
+    for member, observer in evidence.valid.items():
+        has_reported = observer.report.reported_ns > report.measurements[-2].at_ns
+        start = observer.report.started_ns
+        is_settled = start is None or start.value <= settled_ns
+        if evidence.is_running(member, last.links_since_ns) and has_reported and is_settled:
+            is_cut_off = facts.leadership.exists and evidence.has_no_leader(member)
+            if not facts.members[member].is_lost and not is_cut_off:
+                sound_members.add(member)
+    sound_members -= _disturbed(facts)
+
+    if node not in sound_members:
+        return 0
+    return evidence.missing_links(node) - (len(facts.members) - len(sound_members))
 
 
 def _counts_links(facts: Facts, node: str) -> bool:

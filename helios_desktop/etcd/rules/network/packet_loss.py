@@ -29,25 +29,37 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
-    led = facts.evidence.status(leader)
+    leader_status = facts.evidence.status(leader)
     reports = dict(measured_members(facts))
     do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
-    bad = {}
+    findings = {}
     is_good = {}
     for node, report in reports.items():
         status = facts.evidence.status(node)
-        if node == leader or led is None or status is None or (status.leader, status.term) != (leader, led.term):
+        if node == leader or leader_status is None or status is None:
             continue
-        empty = streak(report, lambda last: last.sent_bytes and not last.syncs and not last.is_receiving_snapshot)
+        if status.leader != leader or status.term != leader_status.term:
+            continue
+
+        without_syncs = streak(
+            report, lambda last: last.sent_bytes and not last.syncs and not last.is_receiving_snapshot
+        )
         is_good[node] = bool(report.measurements[-1].syncs)
-        if not covers(facts, empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
+        is_behind = (leader_status.commit_index or 0) > (status.commit_index or 0)
+        if not covers(facts, without_syncs) or not (do_writes_wait or is_behind):
             continue
+
         # The entry must have had time to arrive.
-        due = (sent for sent in facts.evidence.measurements(leader) if sent.at_ns <= empty[-1].at_ns - NS)
-        if synced := [sent for sent in due if sent.syncs and (sent.since_ns or 0) >= start_ns(empty) - NS // 2]:
+        since_ns = start_ns(without_syncs) - NS // 2
+        until_ns = without_syncs[-1].at_ns - NS
+        syncs = (measurement for measurement in facts.evidence.measurements(leader) if measurement.syncs)
+        leader_syncs = [sync for sync in syncs if since_ns <= (sync.since_ns or 0) and sync.at_ns <= until_ns]
+        if leader_syncs:
             text = f"{node} responds to {leader}, but gets none of its entries."
-            bad[node] = Finding(text=text, evidence=report.measured, since_ns=start_ns(synced), is_probable=True)
-    return blame(facts, "packet_loss", bad, is_good)
+            findings[node] = Finding(
+                text=text, evidence=report.measured, since_ns=start_ns(leader_syncs), is_probable=True
+            )
+    return blame(facts, "packet_loss", findings, is_good)
 
 
 def _has_traffic(facts: Facts, node: str) -> bool:

@@ -38,18 +38,23 @@ def _find(facts: Facts) -> list[Finding]:
 
 def _slow_probes(facts: Facts) -> Iterator[Finding]:
     """Both ends must agree: the peers of a paused process measure long round trips, while it measures none."""
-    bad = {}
+    slow_links = {}
     for ends in combinations(sorted(facts.members), 2):
-        if not ((there := _long_probe(facts, *ends)) and (back := _long_probe(facts, *reversed(ends)))):
+        there = _long_probe(facts, *ends)
+        back = _long_probe(facts, *reversed(ends)) if there else None
+        if there is None or back is None:
             continue
         ms = min(there.value.ms, back.value.ms)
         usual_ms = min(there.value.usual_ms, back.value.usual_ms)
         if ms >= min(BEYOND_DISTANCE_MS, _TIMES_USUAL * usual_ms):
-            bad[ends] = slow_replication.slow_link(*ends, ms, there.observation)
-    common = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in bad))
+            slow_links[ends] = slow_replication.slow_link(*ends, ms, there.observation)
+
+    common_ends = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in slow_links))
     # Followers send each other nothing until there is an election.
-    level = Health.DEGRADED if any(facts.leadership.leader in (None, *ends) for ends in bad) else Health.HEALTHY
-    return (replace(finding, nodes=common, level=level, lingers_ns=_PROBE_NS // 2) for finding in bad.values())
+    level = Health.DEGRADED if any(facts.leadership.leader in (None, *ends) for ends in slow_links) else Health.HEALTHY
+    return (
+        replace(finding, nodes=common_ends, level=level, lingers_ns=_PROBE_NS // 2) for finding in slow_links.values()
+    )
 
 
 def _probes(facts: Facts, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
@@ -71,15 +76,21 @@ def _waiting_writes(facts: Facts) -> Iterator[Finding]:
     """A write waits for the disks, for its turn to be applied, and for a round trip. This singles out no member."""
     evidence = facts.evidence
     nodes = facts.writes.troubled
-    if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < slow_wait_s(evidence):
+    if len(nodes) < max(2, evidence.quorum):
         return
-    syncs_ms = [measurement.sync_ms or 0 for node in nodes for measurement in evidence.measurements(node)[-3:]]
-    if max(syncs_ms) < _FAST_SYNC_MS and not any(
-        facts.recent(node) or is_behind(evidence, node) or is_starved(evidence, node) for node in facts.members
-    ):
-        wait = latency_text(two_digits(1000 * wait_s))
-        text = f"Writes wait for about {wait}, although the disks are fast and nothing waits to be applied."
-        yield Finding(text=text, evidence=evidence.observers[nodes[0]].report.measured, is_probable=True)
+    wait_s = waiting_s(evidence, nodes)
+    if wait_s < slow_wait_s(evidence):
+        return
+
+    measurements = (measurement for node in nodes for measurement in evidence.measurements(node)[-3:])
+    if max(measurement.sync_ms or 0 for measurement in measurements) >= _FAST_SYNC_MS:
+        return
+    if any(facts.recent(node) or is_behind(evidence, node) or is_starved(evidence, node) for node in facts.members):
+        return
+
+    wait = latency_text(two_digits(1000 * wait_s))
+    text = f"Writes wait for about {wait}, although the disks are fast and nothing waits to be applied."
+    yield Finding(text=text, evidence=evidence.observers[nodes[0]].report.measured, is_probable=True)
 
 
 RULE = dataclasses.replace(

@@ -45,24 +45,34 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         latest = report.measurements[-1]
         percent = _percent(report) or 0
-        text = limit_text(node, latest)
-        if text or percent >= (_FAR_PERCENT if facts.recent(node, "open_files") else _NEAR_PERCENT):
-            yield Finding(
-                nodes=(node,),
-                text=text or f"{node} has {_counts(latest)} open files.",
-                level=Health.DEGRADED if text else Health.HEALTHY,
-                evidence=report.measured,
-                since_ns=latest.at_ns,
-                detail="new clients have to wait" if text else _counts(latest),
-                value=latest.open_files,
-                # The clients that are connected go on, but none of them can be restarted.
-                severity=Severity.CRITICAL if are_all_full else None,
-            )
+        min_percent = _FAR_PERCENT if facts.recent(node, "open_files") else _NEAR_PERCENT
+        if text := limit_text(node, latest):
+            level = Health.DEGRADED
+            detail = "new clients have to wait"
+        elif percent >= min_percent:
+            level = Health.HEALTHY
+            detail = _counts(latest)
+            text = f"{node} has {detail} open files."
+        else:
+            continue
+
+        yield Finding(
+            nodes=(node,),
+            text=text,
+            level=level,
+            evidence=report.measured,
+            since_ns=latest.at_ns,
+            detail=detail,
+            value=latest.open_files,
+            # The clients that are connected go on, but none of them can be restarted.
+            severity=Severity.CRITICAL if are_all_full else None,
+        )
 
 
 def _counts_files(facts: Facts, node: str) -> bool:
     """A process that cannot open another file cannot count them either."""
-    return any(measurement.open_files is not None for measurement in facts.evidence.measurements(node)[-1:])
+    measurements = facts.evidence.measurements(node)
+    return bool(measurements) and measurements[-1].open_files is not None
 
 
 RULE = Rule(

@@ -59,20 +59,25 @@ def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Mea
     if len(facts.members) == 1:
         since_ns = unchanged(report, lambda status: status.applied_index)[0].at_ns
         return still[-1].at_ns - since_ns >= facts.evidence.paced(STANDS_NS)
-    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
-    if report.has_role(Role.LEADER) or any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
+
+    if report.has_role(Role.LEADER):
         return True
+    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
+    if any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
+        return True
+
     # Until its election timeout, a follower keeps its writes for a leader that is gone. That needs no disk.
-    leaders = (member for name, member in measured_members(facts) if name == report.statuses[-1].leader)
-    is_leader_still = any(covers(facts, standstill(facts, report)) for report in leaders)
-    return is_leader_still and any(measurement.pending or measurement.failed for measurement in still)
+    leader_reports = (other for name, other in measured_members(facts) if name == report.statuses[-1].leader)
+    is_leader_still = any(covers(facts, standstill(facts, other)) for other in leader_reports)
+    has_writes = any(measurement.pending or measurement.failed for measurement in still)
+    return is_leader_still and has_writes
 
 
 def _works(facts: Facts, node: str) -> bool:
     """Return whether the member syncs or sends again. A hanging disk is quiet once the clients have given up."""
-    return takes_part(facts, node) and any(
-        measurement.syncs or measurement.sent_bytes for measurement in facts.evidence.measurements(node)[-2:]
-    )
+    if not takes_part(facts, node):
+        return False
+    return any(measurement.syncs or measurement.sent_bytes for measurement in facts.evidence.measurements(node)[-2:])
 
 
 RULE = Rule(

@@ -25,17 +25,14 @@ _SLOW_ANYWAY: Final = ("overload", "slow_disk", "not_applying")
 
 def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
     """Return the measurements of the compaction that runs, or has just ended; none if there is none."""
-    found: list[Measurement] = []
+    compaction: list[Measurement] = []
     for before, measurement in pairwise(measurements):
-        if found and found[-1].compactions:
-            found = []
-        if (
-            found
-            or measurement.compaction_steps
-            or (measurement.compact_revision or 0) > (before.compact_revision or 0)
-        ):
-            found.append(measurement)
-    return found
+        if compaction and compaction[-1].compactions:
+            compaction = []
+        has_begun = (measurement.compact_revision or 0) > (before.compact_revision or 0)
+        if compaction or has_begun or measurement.compaction_steps:
+            compaction.append(measurement)
+    return compaction
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -129,7 +126,8 @@ RULE = Rule(
             key="compaction",
             title="Compacting",
             unit="%",
-            explanation="The share of time in which a compaction locked each member's database. A step counts when it ends.",
+            explanation="The share of time in which a compaction locked each member's database. "
+            "A step counts when it ends.",
             value=_blocked_percent,
         ),
         "pending",

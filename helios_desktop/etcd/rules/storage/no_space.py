@@ -9,13 +9,14 @@ from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.etcd.rules import procedures
-from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
+from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm
 from helios_desktop.etcd.rules.storage.space import (
     FREE_SPACE,
     HISTORY,
     KEYS,
     content_clues,
     find_content,
+    quota_shares,
     remedies,
 )
 
@@ -31,7 +32,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     alarm = find_alarm(facts, "no_space")
     if alarm is None:
         return
-    shares = {node: share for node, report in measured_members(facts) if (share := quota_share(report)) is not None}
+
+    shares = quota_shares(facts)
     fullest = max(shares, key=shares.__getitem__, default=None)
     detail = "space alarm"
     text = f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
@@ -46,6 +48,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         reasons = content_clues("no_space", content, report)
         if content is not None and not content.is_probable:
             detail = _FULL_OF.get(content.kind, detail)
+
     clue = Clue(kind="no_space", text=text, message=alarm.observation, value=percent or 0)
     if percent is None and alarm.value.node in shares:
         text += f" Its database uses only {with_unit(round(100 * shares[alarm.value.node]), '%')} of its quota now."

@@ -28,7 +28,7 @@ _SLOW_MEAN_MS: Final = 50
 _IN_A_ROW: Final = 3
 """A hiccup of a second can fall into two measurements."""
 _MOST_MEASUREMENTS: Final = 12
-"""Of the 16 that are kept. Our choice: a hiccup every 10 s falls into at most 8."""
+"""Most of the 16 measurements that are kept. Our choice: a hiccup every 10 s falls into at most 8."""
 _LASTS_NS: Final = 8 * NS
 """A disk is no longer slow after this time of fast writes. Our choice, so that the finding does not flap."""
 
@@ -37,21 +37,23 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         if not is_starved(facts.evidence, node):
             names = dict.fromkeys(writes.name for measurement in report.measurements for writes in measurement.writes)
-            yield from list(filter(None, (_slow_writes(facts, node, report, name) for name in names)))[:1]
+            for name in names:
+                if finding := _slow_writes(facts, node, report, name):
+                    yield finding
+                    break
 
 
 def _is_slow(measurement: Measurement, writes: DiskWrites) -> bool:
-    return 4 * writes.slow >= writes.stats.count or (
-        writes.name == _WAL and (measurement.sync_ms or 0) >= _SLOW_MEAN_MS
-    )
+    has_slow_mean = writes.name == _WAL and (measurement.sync_ms or 0) >= _SLOW_MEAN_MS
+    return has_slow_mean or 4 * writes.slow >= writes.stats.count
 
 
-def _last_slow_period(found: list[tuple[Measurement, DiskWrites]]) -> list[tuple[Measurement, DiskWrites]]:
+def _last_slow_period(samples: list[tuple[Measurement, DiskWrites]]) -> list[tuple[Measurement, DiskWrites]]:
     """Return the last slow measurements that are more than a hiccup."""
     # etcd's documentation recommends watching the 99th percentile.
-    tails = [(measurement, writes) for measurement, writes in found if 100 * writes.slow >= writes.stats.count]
+    tails = [(measurement, writes) for measurement, writes in samples if 100 * writes.slow >= writes.stats.count]
     periods = [tails] if len(tails) >= _MOST_MEASUREMENTS else []
-    for row in (list(row) for is_slow, row in groupby(found, lambda pair: _is_slow(*pair)) if is_slow):
+    for row in (list(row) for is_slow, row in groupby(samples, lambda pair: _is_slow(*pair)) if is_slow):
         synced_ms = sum(measurement.syncs * (measurement.sync_ms or 0) for measurement, _writes in row)
         # A single slow write can also come from a process that was frozen.
         if len(row) >= _IN_A_ROW or (len(row) > 1 and synced_ms > HICCUP_MS):
@@ -60,23 +62,27 @@ def _last_slow_period(found: list[tuple[Measurement, DiskWrites]]) -> list[tuple
 
 
 def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Finding | None:
-    found = [
+    samples = [
         (measurement, writes)
         for measurement in report.measurements
         for writes in measurement.writes
         if writes.name == name
     ]
-    slow = _last_slow_period(found)
-    if not slow or found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.recent(node, "slow_disk") else 0):
+    slow = _last_slow_period(samples)
+    if not slow:
         return None
-    count = sum(writes.slow for _measurement, writes in found)
-    total = sum(writes.stats.count for _measurement, writes in found)
+    lasts_ns = _LASTS_NS if facts.recent(node, "slow_disk") else 0
+    if samples[-1][0].at_ns - slow[-1][0].at_ns > lasts_ns:
+        return None
+
+    count = sum(writes.slow for _measurement, writes in samples)
+    total = sum(writes.stats.count for _measurement, writes in samples)
     p99_ms = max(_p99_ms(writes) for _measurement, writes in slow)
     # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
     p99 = f"up to {latency_text(two_digits(p99_ms))}"
     recommended = latency_text(slow[0][1].recommended_ms)
     text = f"The disk of {node} is slow: p99 {name} {p99}; it should be below {recommended}."
-    within = age_text(found[-1][0].at_ns - start_ns([found[0][0]]))
+    within = age_text(samples[-1][0].at_ns - start_ns([samples[0][0]]))
     clue = Clue(
         kind=f"slow_disk:{name}",
         node=node,
@@ -85,11 +91,14 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         value=p99_ms if slow[-1][0] is report.measurements[-1] else 0,
         graph=name.lower().replace(" ", "_"),
     )
-    shown = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
-    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))] if count else [clue]
+
+    clues = [clue]
+    if count:
+        clue_text = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
+        clues.append(replace(clue, kind=f"{clue.kind}:count", text=clue_text, value=float(count)))
     if late := sum(measurement.late_heartbeats for measurement in report.measurements):
         text += f" It sent {plural(late, 'heartbeat')} late."
-        shown = f"It sent {plural(late, 'heartbeat')} late within {within}."
+        clue_text = f"It sent {plural(late, 'heartbeat')} late within {within}."
         mark = "First late heartbeats"
         first_ns = next(measurement.at_ns for measurement in report.measurements if measurement.late_heartbeats)
         clues.append(
@@ -97,7 +106,7 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
                 clue,
                 kind="slow_disk:late",
                 at_ns=first_ns,
-                text=shown,
+                text=clue_text,
                 value=float(late),
                 mark=mark,
                 graph="late_heartbeats",

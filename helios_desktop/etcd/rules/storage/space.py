@@ -94,9 +94,15 @@ class _Forecast(NamedTuple):
     left_ns: int
 
 
+def quota_shares(facts: Facts) -> dict[str, float]:
+    """Return the share of its quota that each member uses, as far as that is known."""
+    shares = {node: quota_share(report) for node, report in measured_members(facts)}
+    return {node: share for node, share in shares.items() if share is not None}
+
+
 def fullest(facts: Facts) -> tuple[float, str]:
     """Return the largest share of a quota that is used, and its member; 0 and "" if that is unknown."""
-    shares = ((share, node) for node, report in measured_members(facts) if (share := quota_share(report)) is not None)
+    shares = ((share, node) for node, share in quota_shares(facts).items())
     return max(shares, default=(0.0, ""))
 
 
@@ -116,17 +122,18 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     """Return the forecast if the database will be full soon."""
     latest = report.measurements[-1]
     margin = 2 if is_open else 1
-    used = latest.used_bytes or 0
-    quota = latest.quota_bytes or 0
-    grown = used - min((usage.used_bytes or 0 for usage in report.trend), default=used)
-    if grown * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota - used:
+    used_bytes = latest.used_bytes or 0
+    quota_bytes = latest.quota_bytes or 0
+    growth = used_bytes - min((usage.used_bytes or 0 for usage in report.trend), default=used_bytes)
+    if growth * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota_bytes - used_bytes:
         return None  # the usual case, which must be cheap
+
     for span_ns, horizon_ns in _HORIZONS_NS.items():
-        found = _forecast(report, span_ns, is_open=is_open)
-        if found is None or found.left_ns > margin * horizon_ns:
+        forecast = _forecast(report, span_ns, is_open=is_open)
+        if forecast is None or forecast.left_ns > margin * horizon_ns:
             continue
-        if is_open or not _may_be_undone(report, found, span_ns):
-            return found
+        if is_open or not _may_be_undone(report, forecast, span_ns):
+            return forecast
     return None
 
 
@@ -134,7 +141,8 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
     """Return whether the next compactions may end a growth in time."""
     first, last, _per_ns = forecast.rise
     content = _rise_content(report, forecast.rise)
-    if last.compact_revision == 0 or (content is not None and content.kind == KEYS and not content.is_probable):
+    is_key_flood = content is not None and content.kind == KEYS and not content.is_probable
+    if is_key_flood or last.compact_revision == 0:
         return False
     if (last.size_bytes or 0) <= (first.size_bytes or 0):
         return True  # it has been this full before
@@ -142,6 +150,7 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
         return True
     if last.compact_revision == first.compact_revision:
         return False
+
     # After the rate of writes has risen, the history grows for as long as it is kept.
     earlier = [usage for usage in report.trend if usage.at_ns <= first.at_ns]
     return steady_rise(earlier, lambda usage: usage.used_bytes, span_ns) is None
@@ -162,35 +171,39 @@ def forecast_text(report: MemberReport) -> str:
     """Return the forecast as a phrase, such as `full in 3 h`; "" if the database does not keep growing."""
     if not report.measurements:
         return ""
-    found = _threat(report, is_open=False) or _forecast(report, _LONG_NS)
-    return "" if found is None or found.left_ns >= _MAX_FORECAST_NS else _left_text(found.left_ns)
+    forecast = _threat(report, is_open=False) or _forecast(report, _LONG_NS)
+    if forecast is None or forecast.left_ns >= _MAX_FORECAST_NS:
+        return ""
+    return _left_text(forecast.left_ns)
 
 
 def _rise_content(report: MemberReport, rise: SteadyRise) -> SpaceUse | None:
     """Return what was added after the first third of a rise, in which a client may have created its keys."""
     since_ns = (2 * rise.first.at_ns + rise.last.at_ns) // 3
-    return _growth_content(next(usage for usage in report.trend if usage.at_ns >= since_ns), rise.last)
+    first = next(usage for usage in report.trend if usage.at_ns >= since_ns)
+    return _growth_content(first, rise.last)
 
 
 def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
     """Return what was added between two samples. Only counts are known, and a few values can be very large."""
     if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
         return None
-    keys = last.keys - first.keys
+    new_keys = last.keys - first.keys
     writes = last.revision - first.revision
     if writes <= 0 or first.compact_revision is None or last.compact_revision is None:
         return None
+
     was_compacted = last.compact_revision > first.compact_revision
     is_history_short = last.compact_revision - first.compact_revision >= writes / 2
     within = f"Within {rough_age_text(last.at_ns - first.at_ns)}"
-    if keys >= writes / 3 or (is_history_short and keys >= max(writes, first.keys) / 100):
+    if new_keys >= writes / 3 or (is_history_short and new_keys >= max(writes, first.keys) / 100):
         text = f"{within}, the number of keys rose from {count_text(first.keys)} to {count_text(last.keys)}."
         growth = (last.used_bytes or 0) / (first.used_bytes or 1) - 1
-        is_in_step = keys >= first.keys * growth / 2
-        return SpaceUse(
-            KEYS, text, "key_flood", is_probable=keys < writes / 2 and not (is_history_short and is_in_step)
-        )
-    if keys <= writes / 50 and not was_compacted:
+        is_in_step = new_keys >= first.keys * growth / 2
+        is_certain = new_keys >= writes / 2 or (is_history_short and is_in_step)
+        return SpaceUse(KEYS, text, "key_flood", is_probable=not is_certain)
+
+    if new_keys <= writes / 50 and not was_compacted:
         when = "in that time" if last.compact_revision else "then or before"
         text = f"{within}, {count_text(writes, 'write')} added old versions, but hardly any keys."
         return SpaceUse(HISTORY, f"{text} There was no compaction {when}.", "no_compaction")
@@ -200,13 +213,15 @@ def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
 def _present_content(last: Usage) -> SpaceUse | None:
     if last.keys is None or last.revision is None or last.compact_revision is None:
         return None
+
     writes = last.revision - last.compact_revision
     since = "since the last compaction" if last.compact_revision else "that were never compacted"
     counts = f"it has {count_text(last.keys, 'key')}, and the history of {count_text(writes, 'write')} {since}."
     if writes >= 10 * last.keys:
         cause = "" if last.compact_revision else "no_compaction"
         return SpaceUse(HISTORY, f"Old versions probably fill the database: {counts}", cause, is_probable=True)
-    if last.keys >= (4 if last.compact_revision else 0.8) * writes:
+    min_keys_per_write = 4 if last.compact_revision else 0.8
+    if last.keys >= min_keys_per_write * writes:
         return SpaceUse(KEYS, f"Keys that still exist probably fill the database: {counts}", is_probable=True)
     return None
 
@@ -220,38 +235,54 @@ def find_content(report: MemberReport) -> SpaceUse | None:
     size = last.size_bytes or 0
     if 0 < used <= size / 2:
         return SpaceUse(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
-    first = next((usage for usage in reversed(report.trend) if 0 < (usage.used_bytes or 0) <= used / 2), None)
-    return _present_content(last) if first is None else _growth_content(first, last)
+
+    for usage in reversed(report.trend):
+        if 0 < (usage.used_bytes or 0) <= used / 2:  # the data has doubled since then
+            return _growth_content(usage, last)
+    return _present_content(last)
 
 
 def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
     """Return the clue that selects the advice of a rule."""
-    return () if content is None else (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
+    if content is None:
+        return ()
+    return (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
 
 
 def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
     share, node = fullest(facts)
-    cause = next((cause for cause in _CAUSES if facts.recent("", cause, CALM_NS)), "")
-    if not node or (cause in _ROOT_CAUSES and cause != rule):
+    open_cause = next((cause for cause in _CAUSES if facts.recent("", cause, CALM_NS)), "")
+    if not node or (open_cause in _ROOT_CAUSES and open_cause != rule):
         return
+
     report = facts.evidence.observers[node].report
-    is_nearly_full = share >= (_ENOUGH_SPACE if cause else NEARLY_FULL)
-    threat = _threat(report, is_open=bool(cause))
+    is_nearly_full = share >= (_ENOUGH_SPACE if open_cause else NEARLY_FULL)
+    threat = _threat(report, is_open=bool(open_cause))
     if not (threat or is_nearly_full):
         return
     # A database that gets full has not recovered, so an earlier finding stays. After a repair, the sizes can be old.
-    if not cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
+    if not open_cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
         return
+
     content = find_content(report) if threat is None else _rise_content(report, threat.rise)
-    effect = "low_space" if share >= NEARLY_FULL or cause == "low_space" else "filling_up"
-    if cause not in _ROOT_CAUSES and rule != ((content and content.cause) or effect):
+    if open_cause in _ROOT_CAUSES:
+        cause = open_cause
+    elif content is not None and content.cause:
+        cause = content.cause
+    elif share >= NEARLY_FULL or open_cause == "low_space":
+        cause = "low_space"
+    else:
+        cause = "filling_up"
+    if cause != rule:
         return
+
     latest = report.measurements[-1]
     percent = round(100 * share)
     sizes = size_text(latest.size_bytes or 0, latest.quota_bytes)
     text = f"The database of {node} uses {with_unit(percent, '%')} of its quota ({sizes})."
-    if share < 1 and (forecast := forecast_text(report) if threat is None else _left_text(threat.left_ns)):
+    forecast = forecast_text(report) if threat is None else _left_text(threat.left_ns)
+    if forecast and share < 1:
         text += f" At the current growth rate, it will be {forecast}."
     yield Finding(
         text=text if content is None else f"{text} {content.text}",
@@ -271,8 +302,12 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
 def _is_urgent(facts: Facts, report: MemberReport) -> bool:
     """Return whether the database has stayed almost full. One that is filled at once has the alert of its alarm."""
     latest = report.measurements[-1]
-    earlier = [usage.size_bytes for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS] or [0]
-    percent = round(100 * min(earlier[-1] or 0, latest.size_bytes or 0) / (latest.quota_bytes or 1))
+    earlier = [usage for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS]
+    if not earlier:
+        return False
+
+    lasting_bytes = min(earlier[-1].size_bytes or 0, latest.size_bytes or 0)
+    percent = round(100 * lasting_bytes / (latest.quota_bytes or 1))
     return percent >= _URGENT_PERCENT and not find_alarm(facts, "no_space")
 
 

@@ -15,13 +15,13 @@ URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    known = {
+    certificates = {
         node: observer.report.certificate
         for node, observer in facts.evidence.observers.items()
         if node in facts.members and observer.report.certificate is not None
     }
     # The first one gives the sentence and the severity.
-    for node, certificate in sorted(known.items(), key=lambda item: (item[1].value.expires_s, item[0])):
+    for node, certificate in sorted(certificates.items(), key=lambda item: (item[1].value.expires_s, item[0])):
         expires_ns = certificate.value.expires_s * NS
         days = (expires_ns - facts.now_ns) // DAY_NS
         if days < EXPIRES_DAYS:
