@@ -45,25 +45,29 @@ class EtcdAdviser(Adviser):
         text = evidence.capabilities.without_metrics
         now_ns = evidence.now_ns
         due_ns = evidence.paced(_METRICS_DUE_NS)
-        settled = {
-            node: observer.report.measured
-            for node, observer in evidence.valid.items()
-            if now_ns - max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0) >= due_ns
-        }
-        if not (text and settled):
+        settled_observers = {}
+        for node, observer in evidence.valid.items():
+            since_ns = max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0)
+            if now_ns - since_ns >= due_ns:
+                settled_observers[node] = observer
+        if not (text and settled_observers):
             return ""
+
+        sentences = []
         unmeasured = [
             node
-            for node, observation in settled.items()
-            if observation is None or now_ns - observation.received_ns >= due_ns
+            for node, observer in settled_observers.items()
+            if observer.report.measured is None or now_ns - observer.report.measured.received_ns >= due_ns
         ]
+        if unmeasured:
+            sentences.append(f"No metrics from {members_text(unmeasured)}. {text}")
+            sentences += dict.fromkeys(self.missing_metrics(evidence.valid[node]) for node in unmeasured)
+
         unobserved = [
             node
             for node, member in evidence.state.members.items()
             if member.is_started and node not in evidence.observers and not evidence.has_joined(node, due_ns)
         ]
-        advice = dict.fromkeys(self.missing_metrics(evidence.valid[node]) for node in unmeasured)
-        sentences = [f"No metrics from {members_text(unmeasured)}. {text}", *advice] if unmeasured else []
         if unobserved:
             names = members_text(unobserved)
             step = "Add" if any(map(_uses_ssh, evidence.valid.values())) else "Connect with ssh://, or add"

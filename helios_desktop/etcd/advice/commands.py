@@ -38,20 +38,28 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
     tool_login = _ssh_arguments(tool)
     if tool is not None and tool.host and not tool_login:
         programs.pop("etcdctl", None)  # on this machine, its endpoint would be another server
+
     command = fill(template, programs | address_arguments(state, node) | {"period": period})
     if command and template.removeprefix(ON_HOST).startswith(_FOR_ROOT):
         command = programs["sudo"] + command
-    if is_tool := "{etcdctl}" in template:
+
+    is_tool = "{etcdctl}" in template
+    if is_tool:
         login = tool_login
     elif template.startswith(ON_HOST):
         login = _proved_login(state, node) or host_login(state, node)
+    elif "{host}" in template or "{endpoint}" in template:
+        login = _peer_login(state, nodes) or tool_login
     else:
-        login = _peer_login(state, nodes) or tool_login if "{host}" in template or "{endpoint}" in template else ()
+        login = ()
     if not (login and command):
         return command
-    may_ask = is_tool or command.startswith("sudo ")  # for a password
-    members = {_proved_login(state, member): member for member in state.members}
-    return over_ssh(("-t", *login) if may_ask else login, command) + _destination_comment(login, members.get(login, ""))
+
+    members_by_login = {_proved_login(state, member): member for member in state.members}
+    comment = _destination_comment(login, members_by_login.get(login, ""))
+    if is_tool or command.startswith("sudo "):
+        login = ("-t", *login)  # the command may ask for a password
+    return over_ssh(login, command) + comment
 
 
 def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
@@ -79,14 +87,20 @@ def _ssh_arguments(access: ToolAccess | None) -> tuple[str, ...]:
 
 def _proved_login(state: ClusterState, node: str) -> tuple[str, ...]:
     """Return the login with which the monitor has reached the machine of a member; none if it has not."""
-    known = (observer.capabilities.tool for observer in state.observers.values() if observer.node == node)
-    return _ssh_arguments(next((tool for tool in known if tool is not None and tool.is_own_host), None))
+    for observer in state.observers.values():
+        tool = observer.capabilities.tool
+        if observer.node == node and tool is not None and tool.is_own_host:
+            return _ssh_arguments(tool)
+    return ()
 
 
 def _peer_login(state: ClusterState, nodes: Sequence[str]) -> tuple[str, ...]:
     """Return the login for the other end of a link to the first member. Its address may be of no use from here."""
-    ends = (node for node in nodes[1:] if node in state.health.members and not state.health.members[node].is_lost)
-    return next(filter(None, (_proved_login(state, node) for node in ends)), ())
+    for node in nodes[1:]:
+        member = state.health.members.get(node)
+        if member is not None and not member.is_lost and (login := _proved_login(state, node)):
+            return login
+    return ()
 
 
 def _destination_comment(login: Sequence[str], member: str) -> str:
