@@ -11,11 +11,7 @@ from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox
 from helios_desktop.core.export.graph_table import graph_table
 from helios_desktop.core.graphs.definitions import LATENCY, GraphDefinition
 from helios_desktop.core.graphs.graph import GraphRow
-from helios_desktop.core.model.formatting import (
-    clock_style,
-    date_time_text,
-    zone_label,
-)
+from helios_desktop.core.model.formatting import clock_style, date_time_text, zone_label
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
@@ -35,48 +31,31 @@ class GraphActions:
         self._panel = panel
         panel.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         panel.customContextMenuRequested.connect(self._open_menu)
+
         copy = QShortcut(QKeySequence(QKeySequence.StandardKey.Copy), panel)
         copy.setContext(Qt.ShortcutContext.WidgetShortcut)
         copy.activated.connect(self._copy_data)
 
     def create_actions(self) -> Iterator[Action]:
         """Yield the menu actions: one per graph to show or hide it, two that copy a graph, and one for the range."""
-        selection = self._panel.selection
-        for key, title in selection.titles.items():
-            is_on = partial(self._panel.shown.has, key)
-            toggle = partial(self._panel.shown.toggle, key)
-            yield Action(
-                f"graph.{key}",
-                "Latency" if key == LATENCY else title,
-                toggle,
-                MenuSection.GRAPHS,
-                needs=needs_data,
-                is_on=is_on,
+        panel = self._panel
+        graph_action = partial(Action, place=MenuSection.GRAPHS, needs=needs_data)
+
+        for key, title in panel.selection.titles.items():
+            yield graph_action(
+                id=f"graph.{key}",
+                title="Latency" if key == LATENCY else title,
+                run=partial(panel.shown.toggle, key),
+                is_on=partial(panel.shown.has, key),
             )
-        yield Action(
-            "graphs.lanes",
-            "A lane per node",
-            self._panel.toggle_node_lanes,
-            MenuSection.GRAPHS,
-            needs=needs_data,
-            is_on=self._panel.has_node_lanes,
+        yield graph_action("graphs.lanes", "A lane per node", panel.toggle_node_lanes, is_on=panel.has_node_lanes)
+
+        tip = "The graph under the pointer, or the first one"
+        yield graph_action("graphs.copy", "Copy a graph as &data", self._copy_data, tip=tip)
+        yield graph_action(
+            "graphs.picture", "Copy a graph as &picture", self._copy_picture, keys="Ctrl+Shift+C", tip=tip
         )
-        which = "The graph under the pointer, or the first one"
-        actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
-            ("copy", "Copy a graph as &data", self._copy_data, "", which),
-            ("picture", "Copy a graph as &picture", self._copy_picture, "Ctrl+Shift+C", which),
-            ("range", "Time range from … to …", self.ask_range, "", ""),
-        )
-        for name, title, run, keys, tip in actions:
-            yield Action(
-                id=f"graphs.{name}",
-                title=title,
-                run=run,
-                place=MenuSection.GRAPHS,
-                keys=keys,
-                tip=tip,
-                needs=needs_data,
-            )
+        yield graph_action("graphs.range", "Time range from … to …", self.ask_range)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
         """Yield the time ranges, and the graphs that only this source has, such as custom metrics or kinds of RPC."""
@@ -85,11 +64,13 @@ class GraphActions:
             for length_s in LENGTHS_S:
                 title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"
                 yield PaletteEntry(f"range.{length_s}", title, "Time range", partial(panel.range.follow, length_s))
+
         for key, title in panel.selection.titles.items():
             if key not in panel.selection.standard:
                 run = partial(toggle_in_view, panel, key)
                 words = f"{key} metric"
                 yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.shown.has(key), synonyms=words)
+
         for rpc, statistics in panel.selection.latencies.items():
             for statistic in sorted(statistics):
                 run = partial(show_latency, panel, rpc, statistic)
@@ -99,7 +80,8 @@ class GraphActions:
     # The context menu
 
     def _open_menu(self, at: QPoint) -> None:
-        self.menu(self._panel.graph_at(QPointF(at))).popup(self._panel.mapToGlobal(at))
+        graph = self._panel.graph_at(QPointF(at))
+        self.menu(graph).popup(self._panel.mapToGlobal(at))
 
     def menu(self, graph: GraphRow | None) -> QMenu:
         """Return the context menu, with the actions for `graph` if one is given."""
@@ -113,15 +95,15 @@ class GraphActions:
 
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         key = graph.definition.key
-        shown = self._panel.shown.keys
-        is_enlarged = self._panel.view.viewpoint.enlarged == key
-        menu.addAction(
-            "Show all graphs" if is_enlarged else "Enlarge (Esc to go back)",
-            partial(self._panel.enlarge, None if is_enlarged else key),
-        )
-        menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
-        menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
-        menu.addAction("Remove graph", partial(self._panel.shown.toggle, key)).setEnabled(len(shown) > 1)
+        keys = self._panel.shown.keys
+        if self._panel.view.viewpoint.enlarged == key:
+            menu.addAction("Show all graphs", partial(self._panel.enlarge, None))
+        else:
+            menu.addAction("Enlarge (Esc to go back)", partial(self._panel.enlarge, key))
+        menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != keys[0])
+        menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != keys[-1])
+        menu.addAction("Remove graph", partial(self._panel.shown.toggle, key)).setEnabled(len(keys) > 1)
+
         menu.addSeparator()
         scales = QActionGroup(menu)
         for title, is_log in (("Automatic scale", None), ("Linear scale", False), ("Logarithmic scale", True)):
@@ -129,11 +111,18 @@ class GraphActions:
             scale.setCheckable(True)
             scale.setChecked(graph.definition.is_log is is_log)
         menu.addAction("Threshold…", partial(self._ask_threshold, graph.definition))
+
         menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
+
+    def _move(self, key: str, step: int) -> None:
+        keys = self._panel.shown.keys
+        index = keys.index(key)
+        keys.insert(index + step, keys.pop(index))
+        self._panel.shown.choose(keys)
 
     def _choose_scale(self, key: str, is_log: bool | None) -> None:
         self._panel.selection.choose_scale(key, is_log)
@@ -145,8 +134,13 @@ class GraphActions:
         dialog.chosen.connect(self._panel.redraw)
         dialog.open()
 
+    # Saving
+
     def _save_table(self, graph: GraphRow) -> None:
-        self._with_table(graph, ",", lambda make: self._ask_path("csv", lambda: make().encode("utf-8-sig")))
+        def save(make_table: Callable[[], str]) -> None:
+            self._ask_path("csv", lambda: make_table().encode("utf-8-sig"))
+
+        self._with_table(graph, ",", save)
 
     def _save_picture(self, graph: GraphRow) -> None:
         buffer = QBuffer()
@@ -165,17 +159,8 @@ class GraphActions:
         try:
             await in_thread(lambda: write_atomically(path, content()))
         except OSError as error:
-            QMessageBox(
-                QMessageBox.Icon.Warning, "Save graph", str(write_error(path, error)), parent=self._panel
-            ).open()
-
-    # Which graphs
-
-    def _move(self, key: str, by: int) -> None:
-        keys = self._panel.shown.keys
-        index = keys.index(key)
-        keys.insert(index + by, keys.pop(index))
-        self._panel.shown.choose(keys)
+            message = str(write_error(path, error))
+            QMessageBox(QMessageBox.Icon.Warning, "Save graph", message, parent=self._panel).open()
 
     # Time range, copying
 
@@ -194,8 +179,11 @@ class GraphActions:
     @property
     def _current(self) -> GraphRow | None:
         """The graph under the pointer, otherwise the first one."""
-        at = self._panel.mapFromGlobal(QCursor.pos())
-        return self._panel.graph_at(QPointF(at)) or next(iter(self._panel.graphs), None)
+        panel = self._panel
+        pointer = QPointF(panel.mapFromGlobal(QCursor.pos()))
+        if graph := panel.graph_at(pointer):
+            return graph
+        return panel.graphs[0] if panel.graphs else None
 
     def _copy_data(self) -> None:
         if self._current is not None:
@@ -208,29 +196,32 @@ class GraphActions:
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
 
-        async def copy(make: Callable[[], str]) -> None:
-            copy_to_clipboard(await in_thread(make))
+        async def copy(make_table: Callable[[], str]) -> None:
+            copy_to_clipboard(await in_thread(make_table))
 
-        self._with_table(graph, "\t", lambda make: self._panel.tasks.start(copy(make)))
+        self._with_table(graph, "\t", lambda make_table: self._panel.tasks.start(copy(make_table)))
 
     def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], object]) -> None:
         """Pass on the function that makes the table, as soon as the whole time range is loaded."""
         if self._panel.is_loading:
             has_gone_back = self._panel.view.navigator.begin_loading()
 
-            def again() -> None:
+            def retry() -> None:
                 if not has_gone_back():
                     self._with_table(graph, separator, use)
 
-            self._panel.updated.connect(again, Qt.ConnectionType.SingleShotConnection)
+            self._panel.updated.connect(retry, Qt.ConnectionType.SingleShotConnection)
             return
-        times = clock_style(self._panel.view.times)
-        title = graph.definition.title
-        unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
+
+        unit = graph.definition.quantity.unit
+        suffix = f" ({unit})" if unit else ""
         if any(period.is_reduced for period in graph.data.periods):
-            unit += " [older rows can be only extremes: select a shorter range for all samples]"
-        columns = {f"{title} {shown.line.name}{unit}": shown.visible for shown in graph.lines}
-        use(partial(graph_table, columns, times, separator, graph.senders if graph.sender else ()))
+            suffix += " [older rows can be only extremes: select a shorter range for all samples]"
+        columns = {f"{graph.definition.title} {line.line.name}{suffix}": line.visible for line in graph.lines}
+
+        times = clock_style(self._panel.view.times)
+        senders = graph.senders if graph.sender else ()
+        use(partial(graph_table, columns, times, separator, senders))
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""
@@ -240,13 +231,16 @@ class GraphActions:
         from helios_desktop.qt.graphs.picture import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
 
         panel = self._panel
-        view = self._panel.view
+        view = panel.view
         panel.point(None)  # the picture has no pointer to explain another value
+
         times = clock_style(view.times)
-        first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
+        start_ns, end_ns = panel.visible_ns()
+        time_range = f"{date_time_text(start_ns, times)} \N{EN DASH} {date_time_text(end_ns, times)}"
         name = "" if view.source is None else view.source.config.name
         if graph.definition.key == LATENCY:
             name += f"   {panel.selection.rpc} {panel.selection.statistic}"
-        caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
+        caption = f"{name}   {time_range} {zone_label(times, end_ns)}"
+
         number = panel.graphs.index(graph)
         return graph_picture(panel.drawn[number], panel.labels.title_of(graph), panel.labels.tables[number], caption)

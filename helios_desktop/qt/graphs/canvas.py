@@ -3,25 +3,14 @@
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
-from PySide6.QtCore import (
-    QCoreApplication,
-    QEvent,
-    QRectF,
-    QSettings,
-    QSize,
-    Qt,
-    Signal,
-)
+from PySide6.QtCore import QCoreApplication, QEvent, QRectF, QSettings, QSize, Qt, Signal
 from PySide6.QtGui import QPainter, QPainterStateGuard, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.history.metric_history import choose_metrics
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
-from helios_desktop.core.graphs.definitions import (
-    LATENCY,
-    standard_graphs,
-)
+from helios_desktop.core.graphs.definitions import LATENCY, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period, series_keys
 from helios_desktop.core.graphs.query import start_of
@@ -105,22 +94,26 @@ class GraphCanvas(QWidget):
         self.view = view
         self.tasks = tasks
         self._settings = settings
+
         self.range = VisibleRange(view, settings, self._first_s)
         self.range.setParent(self)  # so that its connections to functions end with the canvas
         self.selection = GraphSelection(standard_graphs(), settings)
         self.shown = ShownGraphs(view, self.selection, self)
         self.labels = PlotLabels(view, self.selection, self)
         self.lanes = Lanes()
-        self.flags: Sequence[TimeFlag] = ()
-        self.scale = TimeScale(0, NS, 1)
+        self.stack: GraphStack | None = None
+        self._loader = SampleLoader(tasks, self.redraw)
+
+        # What the timeline supplies
+        self.notes: Sequence[Note] = ()
         self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
         self._unusual: Sequence[SpanS] = ()
-        self.pointed_ns: int | None = None
-        self.notes: Sequence[Note] = ()
+
+        # What was last drawn
+        self.scale = TimeScale(0, NS, 1)
         self.data = VisibleData((), self.scale, 0, view.latest)
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
-        self._loader = SampleLoader(tasks, self.redraw)
         self._style = GraphStyle(
             theme=view.theme,
             measures=self._measures,
@@ -131,13 +124,23 @@ class GraphCanvas(QWidget):
             markers=(),
         )
         self.drawn: Sequence[PlacedGraph] = ()
-        self._graph_px = 100
-        self._lanes_px = self._graph_count = self.gutter = self._names_px = 0
-        self._scaled_for: object = None
+        self.flags: Sequence[TimeFlag] = ()
         self._drawn_ns = 0
+        self._is_stale = False
+
+        # The layout
+        self.gutter = 0
+        self._graph_px = 100
+        self._lanes_px = 0
+        self._names_px = 0
+        self._graph_count = 0
+        self._last_layout: object = None
+
+        # The pointer and the selected time
+        self.pointed_ns: int | None = None
+        self._is_hovered = False
         self._held_ns: int | None = None  # where the axis ends while a time is selected
-        self._is_stale = self._is_hovered = False
-        self.stack: GraphStack | None = None
+
         self.shown.changed.connect(self.heights_changed)
         self.shown.changed.connect(self.redraw)
         self.labels.latency_chosen.connect(self.choose_latency)
@@ -166,9 +169,12 @@ class GraphCanvas(QWidget):
     def zoom_to(self, since_ns: EpochNs, until_ns: EpochNs) -> None:
         """Show the time range of an incident, moved so that it does not end after the data."""
         excess_ns = max(0, until_ns - self.view.end_ns - NS)
-        first_ns = min((self.view.replay or self._loader).first_ns or 0, self.pinned_ns or since_ns)
+        recording = self.view.replay or self._loader
+        first_ns = min(recording.first_ns or 0, self.pinned_ns or since_ns)
+
         range_s = max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS
-        self.view.navigator.zoom_to_incident(bounded(range_s, (first_ns / NS, self.view.end_ns / NS + 1)))
+        limits_s = first_ns / NS, self.view.end_ns / NS + 1
+        self.view.navigator.zoom_to_incident(bounded(range_s, limits_s))
 
     # Layout
 
@@ -216,10 +222,13 @@ class GraphCanvas(QWidget):
         """Return the room at the left, for the value axes, the time zone and the names of the lanes."""
         view = self.view
         measures = self._measures
-        names = (measure_text(view.names.of(lane.node), measures.body) + 32 for lane in self.node_lanes)
-        title = measure_text(axis_title(self.scale, view.times, view.present_ns), measures.axis) + NAME_GAP_PX
-        words = max([title, measure_text("Leader", measures.body) + NAME_GAP_PX, *names])
-        return max([min(round(words), measures.gutter), *(ticks_px(graph, measures) for graph in self.graphs)])
+        name_widths = (measure_text(view.names.of(lane.node), measures.body) + 32 for lane in self.node_lanes)
+        title_px = measure_text(axis_title(self.scale, view.times, view.present_ns), measures.axis) + NAME_GAP_PX
+        leader_px = measure_text("Leader", measures.body) + NAME_GAP_PX
+        words_px = round(max(title_px, leader_px, *name_widths))
+
+        axis_widths = (ticks_px(graph, measures) for graph in self.graphs)
+        return max([min(words_px, measures.gutter), *axis_widths])
 
     @property
     def _plot_px(self) -> int:
@@ -230,18 +239,27 @@ class GraphCanvas(QWidget):
         """Return the width of the legends. It grows for long names, up to a limit."""
         if not self.view.has_graphs:
             return 0
+
         measures = self._measures
         names = self.view.names
-        px = self._measures.axis + 1
-        lines = [shown.line for shown in self.selection.graphs[LATENCY].all_lines]
-        texts = {*map(names.of, ("cluster", *self.view.latest.members, *(line.name for line in lines)))}
-        texts |= {f"from {names.of(node)}" for _since_s, node in self.selection.graphs[LATENCY].senders if node}
-        widest = max((measure_text(text, px) for text in texts), default=0)
-        needed = table_px(widest, self.graphs, px, self._style) + NAME_GAP_PX
+        font_px = measures.axis + 1
+        latency = self.selection.graphs[LATENCY]
+        lines = [visible_line.line for visible_line in latency.all_lines]
+
+        full_names = ["cluster", *self.view.latest.members, *(line.name for line in lines)]
+        texts = {names.of(name) for name in full_names}
+        texts |= {f"from {names.of(node)}" for _since_s, node in latency.senders if node}
+        widest_px = max(measure_text(text, font_px) for text in texts)
+        needed_px = table_px(widest_px, self.graphs, font_px, self._style) + NAME_GAP_PX
+
         # Only the names of nodes can be shortened.
-        whole = ("node10", *(line.name for line in lines if not line.is_member))
-        least = max(measures.names, needed - max(0, round(widest - max(measure_text(text, px) for text in whole))))
-        return max(least, min(needed, round(1.4 * measures.names), self.width() - self.gutter - _GOOD_PLOT_PX))
+        uncut_texts = ("node10", *(line.name for line in lines if not line.is_member))
+        uncut_px = max(measure_text(text, font_px) for text in uncut_texts)
+        saving_px = max(0, round(widest_px - uncut_px))
+
+        min_px = max(measures.names, needed_px - saving_px)
+        max_px = min(round(1.4 * measures.names), self.width() - self.gutter - _GOOD_PLOT_PX)
+        return max(min_px, min(needed_px, max_px))
 
     # Data
 
@@ -268,11 +286,13 @@ class GraphCanvas(QWidget):
         view = self.view
         if not self.isVisible() or view.source is None:
             return
+
         period_ns = _REDRAW_NS
         # The nodes show their lag too, and the two values must agree.
         if _lags(view.latest) == _lags(self.data.state):
             steps = _CALM_STEPS if view.is_calm else max(1, round(self.scale.width_px))
             period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // steps))
+
         if self._is_stale or (view.is_present and abs(view.end_ns - self._drawn_ns) >= period_ns):
             self._update(view.source)
 
@@ -291,11 +311,17 @@ class GraphCanvas(QWidget):
         """Mark the notes and the faults of the timeline. `periods` is the result of `Timeline.periods`."""
         if (notes, periods) == (self.notes, self._periods):
             return
-        before = (self.notes, self._unusual)
+
+        unusual = unusual_spans(periods)
+        needs_redraw = notes != self.notes or unusual != self._unusual
+        self.notes = notes
         self._periods = periods
-        self.notes, self._faults, self._unusual = notes, fault_bars(periods), unusual_spans(periods)
-        if (notes, self._unusual) != before:
+        self._faults = fault_bars(periods)
+        self._unusual = unusual
+        if needs_redraw:
             self.redraw()
+
+    # The visible range, the selected time and the pointer
 
     @property
     def pinned_ns(self) -> EpochNs | None:
@@ -315,7 +341,11 @@ class GraphCanvas(QWidget):
         """Hold the axis while a time is selected, and bring that time into view."""
         at_ns = self.pinned_ns
         is_drawn = self._held_ns is not None and self.visible_time(at_ns) and not self._is_stale
-        self._held_ns = None if at_ns is None else max(at_ns, self._held_ns or self._drawn_ns)
+        if at_ns is None:
+            self._held_ns = None
+        else:
+            self._held_ns = max(at_ns, self._held_ns or self._drawn_ns)
+
         if is_drawn:  # only the line and the values move
             self.show_values_at(self.pointed_ns)
             self._describe()
@@ -327,6 +357,7 @@ class GraphCanvas(QWidget):
         length_ns = self.range.shown_length_s * NS
         if at_ns is not None and self._held_ns is not None and 0 < length_ns < self._held_ns - at_ns:
             self._held_ns = at_ns + length_ns // 2
+
         end_ns = self._held_ns or self.view.end_ns
         if not is_still:
             self.range.fit_to_data(self.view.viewpoint.paused_ns or end_ns)
@@ -336,16 +367,24 @@ class GraphCanvas(QWidget):
         """Return whether the time axis keeps its scale: the pointer is over it, and only new values have arrived."""
         view = self.view
         keys = [graph.definition.key for graph in self.graphs]
-        layout = self.width(), self._measures, self.range.length_s, keys, view.times, len(view.latest.members)
-        before, self._scaled_for = self._scaled_for, (layout, self._loader.first_ns is None)
-        return self._is_hovered and before == self._scaled_for
+        previous_layout = self._last_layout
+        self._last_layout = (
+            self.width(),
+            self._measures,
+            self.range.length_s,
+            keys,
+            view.times,
+            len(view.latest.members),
+            self._loader.first_ns is None,
+        )
+        return self._is_hovered and self._last_layout == previous_layout
 
     def visible_time(self, at_ns: EpochNs | None) -> EpochNs | None:
         """Return `at_ns` if it is in the visible range, including both ends; otherwise None."""
         return at_ns if at_ns is not None and self.scale.since_ns <= at_ns <= self.scale.until_ns else None
 
     @property
-    def _read_ns(self) -> int | None:
+    def _legend_ns(self) -> int | None:
         return self.pointed_ns or self.visible_time(self.pinned_ns)
 
     def show_values_at(self, at_ns: EpochNs | None) -> None:
@@ -357,15 +396,18 @@ class GraphCanvas(QWidget):
         self.pointed_ns = at_ns
         for graph in self.graphs:
             graph.data = graph.data._replace(pointed_ns=self.visible_time(self.pinned_ns))
-            graph.read(self._read_ns)
+            graph.read(self._legend_ns)
         self._fill_tables()
         self._show_times()
         self.update()
 
+    # Updating
+
     def _show_source(self) -> None:
         source = self.view.source
         self._loader.open(None if source is None else source.recording_path)
-        self.pointed_ns = self._scaled_for = None
+        self.pointed_ns = None
+        self._last_layout = None
         self._drawn_ns = self.view.end_ns
         self.redraw()
 
@@ -373,51 +415,62 @@ class GraphCanvas(QWidget):
         source = self.view.source
         if source is None:
             return 0.0
-        known_ns = start_of(source.series, self.view.end_ns)
-        return min(known_ns, self._loader.first_ns or known_ns) / NS
+        memory_start_ns = start_of(source.series, self.view.end_ns)
+        return min(memory_start_ns, self._loader.first_ns or memory_start_ns) / NS
 
     def _update(self, source: ClusterSource) -> None:
         view = self.view
-        now_ns = self.view.end_ns
-        self._drawn_ns = now_ns
+        self._drawn_ns = view.end_ns
+
         is_still = self._holds_still()
         if not is_still:
             self._names_px = self._legends_px()
         width = self._plot_px
         start_s, end_s = self._visible_s(width, is_still=is_still)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
+
         choose_metrics(source.series, source.state, self.selection.chosen_metrics)
         periods = self._loader.request(view, source, self.scale)
         keys = series_keys(periods)
         self.selection.update_source(keys, view.latest, source.config.saved_id or source.config.name)
+
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
         follower = view.node if has_graphs and view.node != view.latest_health.leader else None
+
         self.lanes.update(periods, view.latest_health, self.scale)
         if self.lanes_px != self._lanes_px or len(self.shown.wanted) != self._graph_count:
-            self._lanes_px, self._graph_count = self.lanes_px, len(self.shown.wanted)
+            self._lanes_px = self.lanes_px
+            self._graph_count = len(self.shown.wanted)
             self.heights_changed.emit()
+
         self._is_stale = False
         self.data = self._visible_data(periods, follower)
         self._style = self._style_of(periods)
-        explained: set[str] = set()
-        for graph in self.graphs:
-            graph.isolated = view.viewpoint.isolated.get(graph.definition.key)
-            graph.update(self.data)
-            if graph.placeholder and self._loader.is_loading:
-                graph.placeholder = "Loading…"
-            elif graph.placeholder and graph.placeholder in explained:
-                graph.placeholder = "No data"
-            explained.add(graph.placeholder)
+        self._update_graphs()
+
         self.gutter = max(self._gutter_px(), self.gutter if is_still else 0)  # a label that is cut is a wrong number
         if not is_still:
             self._names_px = self._legends_px()
         if self._plot_px != width:  # other names or labels need another width
             self.redraw()
+
         self._describe()
         self._lay_out()
         self.update()
         self.updated.emit()
+
+    def _update_graphs(self) -> None:
+        """Compute the graphs from `data`. If several are empty for the same reason, only the first gives the reason."""
+        placeholders: set[str] = set()
+        for graph in self.graphs:
+            graph.isolated = self.view.viewpoint.isolated.get(graph.definition.key)
+            graph.update(self.data)
+            if graph.placeholder and self._loader.is_loading:
+                graph.placeholder = "Loading…"
+            elif graph.placeholder and graph.placeholder in placeholders:
+                graph.placeholder = "No data"
+            placeholders.add(graph.placeholder)
 
     def _describe(self) -> None:
         text = "; ".join(graph.text for graph in self.graphs)
@@ -428,15 +481,18 @@ class GraphCanvas(QWidget):
 
     def _visible_data(self, periods: Sequence[Period], follower: str | None) -> VisibleData:
         view = self.view
-        stopped = "no leader" if view.latest_health.has_leader is False else "writes stopped"
+        outage_text = ""
+        if view.is_present and view.health.writes is Writes.STOPPED:
+            outage_text = "no leader" if view.latest_health.has_leader is False else "writes stopped"
+
         return VisibleData(
             periods=periods,
             scale=self.scale,
             now_ns=self._drawn_ns,
             state=view.latest,
-            stopped=stopped if view.is_present and view.health.writes is Writes.STOPPED else "",
+            stopped=outage_text,
             focus_s=self.range.selected,
-            pointed_ns=self._read_ns,
+            pointed_ns=self._legend_ns,
             node=follower,
             blind_ns=blind_since_ns(view.latest),
             placeholder=graph_placeholder,
@@ -447,41 +503,44 @@ class GraphCanvas(QWidget):
     def _style_of(self, periods: Sequence[Period]) -> GraphStyle:
         view = self.view
         scale = self.scale
+
         steps = () if view.description is None else view.description.marks
         markers = [Marker(step.at_ns, f"{step.what} {step.more}".strip()) for step in steps]
         markers += (Marker(note.at_ns, note.text or "Bookmark", is_note=True) for note in self.notes)
         markers = [marker for marker in markers if self.visible_time(marker.at_ns)]
-        begun = (bar for bar in self._faults if bar.since_ns <= scale.until_ns)
-        faults = [bar for bar in begun if bar.until_ns is None or bar.until_ns >= scale.since_ns]
+
+        started_faults = (bar for bar in self._faults if bar.since_ns <= scale.until_ns)
+        visible_faults = [bar for bar in started_faults if bar.until_ns is None or bar.until_ns >= scale.since_ns]
+
         states = (view.latest, *(period.state for period in periods))
-        colours = member_colours(name for state in states for name in state.role_spans)
-        shaded = bands(periods, scale.since_ns, scale.until_ns)
         return GraphStyle(
-            view.theme,
-            self._measures._replace(names=self._names_px),
-            view.times,
-            view.names,
-            colours,
-            shaded,
-            markers,
-            faults,
+            theme=view.theme,
+            measures=self._measures._replace(names=self._names_px),
+            times=view.times,
+            names=view.names,
+            colours=member_colours(name for state in states for name in state.role_spans),
+            bands=bands(periods, scale.since_ns, scale.until_ns),
+            markers=markers,
+            faults=visible_faults,
         )
 
     def _lay_out(self) -> None:
         """Draw the plots, and place their titles and tables."""
         if self.stack is None:
             return
+
+        # The graphs below the first one get their share, as far as the first one can spare it.
         graphs = self.graphs
-        lane_px = self._measures.lane
-        lanes_px = self.lanes_px + BELOW_LINE_PX
+        share_px = max(MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE))
         spare_px = (len(graphs) * self._graph_px - FIRST_GRAPH_PX) // max(1, len(graphs) - 1)
-        others_px = (
-            max(OTHER_GRAPH_PX, min(spare_px, max(MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE)))) + GAP_PX
-        )
+        others_px = max(OTHER_GRAPH_PX, min(spare_px, share_px)) + GAP_PX
+
+        lanes_px = self.lanes_px + BELOW_LINE_PX
         size = QSize(self.gutter + self._plot_px, self.height())
         areas = self.stack.arrange(size, self.gutter, lanes_px, len(graphs), others_px)
         self.drawn = [PlacedGraph(graph, area, self._style) for graph, area in zip(graphs, areas, strict=True)]
-        self.stack.box.setYRange(0, self.axis_area.top() / lane_px)
+
+        self.stack.box.setYRange(0, self.axis_area.top() / self._measures.lane)
         self.stack.draw(self.drawn, self.scale, self._style, self._drawn_ns)
         self._show_times()
         self.labels.place(self.drawn)
@@ -501,15 +560,18 @@ class GraphCanvas(QWidget):
 
     def _fill_tables(self) -> None:
         view = self.view
-        zone = clock_style(self.view.times)
-        at_ns = self._read_ns or min(self.data.now_ns, self.scale.until_ns)
+        zone = clock_style(view.times)
+        at_ns = self._legend_ns or min(self.data.now_ns, self.scale.until_ns)
         when = f"at {point_text(at_ns, zone)}"
         if count_days(zone, at_ns, self.scale.since_ns, view.end_ns) > 1:
             when = f"{day_text(at_ns, zone)}\n{when}"
-        leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
+
         if at_ns == (self.pinned_ns or self._drawn_ns) and not view.missing:
-            when = "now" if view.is_present else when
             leader = view.health.leader
+            if view.is_present:
+                when = "now"
+        else:
+            leader = next((lead.leader for lead in self.lanes.leads if lead.since_ns <= at_ns < lead.until_ns), None)
         self.labels.show_values(self.drawn, when, leader)
 
     # Drawing
@@ -521,31 +583,20 @@ class GraphCanvas(QWidget):
 
     def _paint(self, painter: QPainter) -> None:
         theme = self.view.theme
+        font_px = self._measures.axis
         painter.fillRect(self.rect(), theme.background)
         if self.view.source is None:
             return
         if self.stack is None:  # the first import of pyqtgraph after an installation takes seconds
-            draw_text(
-                painter=painter,
-                x=self.width() / 2,
-                middle=self.height() / 2,
-                text="Loading…",
-                colour=theme.text_tertiary,
-                px=self._measures.axis,
-            )
+            draw_text(painter, self.width() / 2, self.height() / 2, "Loading…", theme.text_tertiary, font_px)
             return
+
         self._paint_lanes(painter)
         zone = axis_title(self.scale, self.view.times, self.view.present_ns)
-        draw_text(
-            painter=painter,
-            x=0,
-            middle=self.axis_area.center().y(),
-            text=zone,
-            colour=theme.text_tertiary,
-            px=self._measures.axis,
-        )
+        draw_text(painter, x=0, middle=self.axis_area.center().y(), text=zone, colour=theme.text_tertiary, px=font_px)
         for flag in self.flags:
-            flag.paint(painter, self._measures.axis)
+            flag.paint(painter, font_px)
+
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
@@ -556,33 +607,30 @@ class GraphCanvas(QWidget):
         is_past = self.data.blind_ns is not None
         # Beside another time, the star of the present leader would look like a second one.
         has_role = self.range.selected is None and self.pinned_ns is None
+
         rows: list[Lane | str] = [*FIXED_LANES, *self.node_lanes]
         for number, lane in enumerate(rows, 1):
             y = number * measures.lane - BELOW_LINE_PX
+            middle = y - BELOW_LINE_PX
             if isinstance(lane, str):
-                draw_text(
-                    painter=painter,
-                    x=0,
-                    middle=y - BELOW_LINE_PX,
-                    text=lane,
-                    colour=theme.text_secondary,
-                    px=measures.body,
-                )
+                draw_text(painter, x=0, middle=middle, text=lane, colour=theme.text_secondary, px=measures.body)
             else:
-                self.lanes.paint_name(painter, self._style, lane, y - BELOW_LINE_PX, has_role=has_role, is_past=is_past)
+                self.lanes.paint_name(painter, self._style, lane, middle, has_role=has_role, is_past=is_past)
+
             with QPainterStateGuard(painter):
                 painter.translate(self.gutter, y)
                 painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
-                if lane == "Faults":
+                if isinstance(lane, Lane):
+                    self.lanes.paint(painter, self._style, lane, is_past=is_past)
+                elif lane == "Faults":
                     self.lanes.paint_faults(painter, self._style)
                 else:
-                    self.lanes.paint(painter, self._style, None if isinstance(lane, str) else lane, is_past=is_past)
+                    self.lanes.paint(painter, self._style, lane=None, is_past=is_past)
 
     def has_node_lanes(self) -> bool:
         """Return whether each node has a lane: as the user has chosen, or else if the window is high enough."""
-        has_room = (
-            self.window().height() >= scaled(_NODE_LANES_HEIGHT) and len(self.view.latest.nodes) <= _MAX_NODE_LANES
-        )
+        is_high = self.window().height() >= scaled(_NODE_LANES_HEIGHT)
+        has_room = is_high and len(self.view.latest.nodes) <= _MAX_NODE_LANES
         return bool(self._settings.value(_NODE_LANES, has_room, bool))
 
     def toggle_node_lanes(self) -> None:
@@ -597,18 +645,24 @@ class GraphCanvas(QWidget):
             return self.lanes.lanes[: 2 * _MAX_NODE_LANES]
         if not self.has_node_lanes():
             return ()
-        known = {lane.node: lane for lane in self.lanes.lanes}
-        nodes = sorted_names(self.view.latest.nodes)
-        return [known.get(node) or Lane(node, MemberHealth(node), ()) for node in nodes[: 2 * _MAX_NODE_LANES]]
+
+        lanes_by_node = {lane.node: lane for lane in self.lanes.lanes}
+        nodes = sorted_names(self.view.latest.nodes)[: 2 * _MAX_NODE_LANES]
+        return [lanes_by_node.get(node) or Lane(node, MemberHealth(node), ()) for node in nodes]
 
     def _show_times(self) -> None:
-        if self.stack is not None:
-            self.stack.box.show_times((self.pointed_ns, self.pinned_ns), self.view.theme)
-            is_following = self.range.selected is None and self.view.is_present
-            pointed_ns = self.visible_time(self.pointed_ns)
-            px = self._measures.axis
-            self.flags = time_flags(self.view, self.scale, self.axis_area, px, pointed_ns, is_following=is_following)
-            self.stack.axis.avoid([flag.place.adjusted(-4, 0, 4, 0) for flag in self.flags])
+        if self.stack is None:
+            return
+        self.stack.box.show_times((self.pointed_ns, self.pinned_ns), self.view.theme)
+        self.flags = time_flags(
+            self.view,
+            self.scale,
+            self.axis_area,
+            px=self._measures.axis,
+            pointed_ns=self.visible_time(self.pointed_ns),
+            is_following=self.range.selected is None and self.view.is_present,
+        )
+        self.stack.axis.avoid([flag.place.adjusted(-4, 0, 4, 0) for flag in self.flags])
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw for the new size."""

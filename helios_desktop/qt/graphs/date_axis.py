@@ -27,12 +27,16 @@ class DateAxis(pg.AxisItem):
 
     def __init__(self, box: pg.ViewBox) -> None:
         super().__init__("bottom", pen=pg.mkPen(None), maxTickLength=0)
-        self.autoSIPrefix = False  # it lays out the title of the axis again with each range
+        # WORKAROUND(pyqtgraph 0.14): with `autoSIPrefix`, each new range lays out the title of the axis again.
+        # Remove it when pyqtgraph skips that for an axis without a title.
+        self.autoSIPrefix = False
+
         self._times = TimeStyle.UTC
         self._now_s = 0.0
         self._room_px = 1.0
         self._labels: dict[float, str] = {}
         self._covered: Sequence[QRectF] = ()
+
         self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setCursor(Qt.CursorShape.OpenHandCursor)
         box.scene().addItem(self)
@@ -45,24 +49,29 @@ class DateAxis(pg.AxisItem):
             style: Supplies the time format, the font size and the colour.
             now_ns: The time from which relative labels count back.
         """
-        self._times, self._now_s, font = style.times, now_ns / NS, ui_font(style.measures.axis)
-        digit_px = QFontMetrics(font).horizontalAdvance("0")
+        self._times = style.times
+        self._now_s = now_ns / NS
+
+        font = ui_font(style.measures.axis)
+        metrics = QFontMetrics(font)
+        digit_px = metrics.horizontalAdvance("0")
         self._room_px = min(_ROOM_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px))
-        offset = max(0, round(area.height() - QFontMetrics(font).height()) // 2)
+
+        offset = max(0, round(area.height() - metrics.height()) // 2)
         self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setTextPen(style.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        self.setHeight(max(round(area.height()), QFontMetrics(font).height()))
+        self.setHeight(max(round(area.height()), metrics.height()))
         self.setGeometry(area)
 
     def mouseClickEvent(self, event: Any) -> None:
-        """Pin no time. A double click goes to the linked box, as a drag and the wheel do."""
+        """Ignore a single click. A double click goes to the linked box, as a drag and the wheel do."""
         if event.double():
             super().mouseClickEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
 
     def avoid(self, covered: Sequence[QRectF]) -> None:
         """Leave out the labels that touch these areas of the scene."""
         self._covered = [self.mapRectFromScene(area) for area in covered]
-        self.picture = None
+        self.picture = None  # pyqtgraph's cache of the drawn axis
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return one level of ticks, in seconds since the epoch."""
@@ -76,10 +85,10 @@ class DateAxis(pg.AxisItem):
 
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
         """Draw the labels that are not covered, and do not touch the previous one."""
-        free = []
-        taken = list(self._covered)
-        for label in labels:
-            if not any(map(label[0].intersects, taken)):
-                free.append(label)
-                taken.append(label[0])
-        super().drawPicture(painter, line, [], free)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        visible_labels = []
+        used_areas = list(self._covered)
+        for area, flags, text in labels:
+            if not any(map(area.intersects, used_areas)):
+                visible_labels.append((area, flags, text))
+                used_areas.append(area)
+        super().drawPicture(painter, line, [], visible_labels)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

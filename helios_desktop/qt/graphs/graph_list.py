@@ -6,15 +6,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 from PySide6.QtCore import QRectF, Qt
-from PySide6.QtGui import (
-    QFont,
-    QKeyEvent,
-    QMouseEvent,
-    QPainter,
-    QPen,
-    QResizeEvent,
-    QShowEvent,
-)
+from PySide6.QtGui import QFont, QKeyEvent, QMouseEvent, QPainter, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QHeaderView,
@@ -43,10 +35,7 @@ from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip, show_font
-from helios_desktop.qt.widgets.painting import (
-    SEMIBOLD,
-    draw_graph,
-)
+from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_graph
 from helios_protocol.messages import MAX_METRICS
 from helios_protocol.topics import Topic
 
@@ -73,23 +62,33 @@ def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedG
         panel: The panel with the graphs.
         words: List only the graphs whose titles contain all of these, which must be in lower case.
     """
-    usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
     keys = series_keys(panel.data.periods)
-    graphs = [
-        ListedGraph(key, title)
-        for key, title in panel.selection.titles.items()
-        if key not in usual
-        and all(word in title.lower() for word in words)
-        and (key.startswith(METRIC) or panel.shown.has(key) or _has_data(panel, key, keys))
-    ]
-    metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
-    others = [graph for graph in graphs if not graph.key.startswith(METRIC)]
-    is_off = not metrics and off_since_ns(panel.view.latest, Topic.CUSTOM_METRICS) is not None
-    rows = [ListedGraph("", _METRICS_OFF)] if is_off else []
-    for heading, listed in (("  ·  ".join(("Custom metrics", *_limit_texts(panel))), metrics), ("More graphs", others)):
-        if listed:
-            rows += [ListedGraph("", "  ·  ".join(filter(None, (heading, _past_text(panel))))), *listed]
-    return rows or ([ListedGraph("", "No metric matches")] if words else [])
+    metrics = []
+    others = []
+    for key, title in panel.selection.titles.items():
+        if key in (panel.selection.latency, COMMIT_RATE) and _is_in_view(panel, key):
+            continue
+        if not all(word in title.lower() for word in words):
+            continue
+        if key.startswith(METRIC):
+            metrics.append(ListedGraph(key, title))
+        elif panel.shown.has(key) or _has_data(panel, key, keys):
+            others.append(ListedGraph(key, title))
+
+    rows = []
+    if metrics:
+        rows += [_heading("Custom metrics", *_limit_texts(panel), _past_text(panel)), *metrics]
+    elif off_since_ns(panel.view.latest, Topic.CUSTOM_METRICS) is not None:
+        rows.append(_heading(_METRICS_OFF))
+    if others:
+        rows += [_heading("More graphs", _past_text(panel)), *others]
+    if words and not rows:
+        rows.append(_heading("No metric matches"))
+    return rows
+
+
+def _heading(*texts: str) -> ListedGraph:
+    return ListedGraph(key="", title="  ·  ".join(filter(None, texts)))
 
 
 def _limit_texts(panel: GraphsPanel) -> Iterator[str]:
@@ -97,20 +96,28 @@ def _limit_texts(panel: GraphsPanel) -> Iterator[str]:
     tables = [present_metrics(state, observer) for observer in state.observers.values()]
     if any(len(table) >= MAX_METRICS for table in tables):
         yield f"Limited to {count_text(MAX_METRICS)} per node"
-    if (count := len(set().union(*tables))) > history_limit(state):
+
+    count = len(set().union(*tables))
+    if count > history_limit(state):
         yield f"History for {history_limit(state)} of {count_text(count)}"
 
 
 def _has_data(panel: GraphsPanel, key: str, keys: set[SeriesKey]) -> bool:
-    return any(line.key in keys for line in panel.selection.graphs[key].definition.lines(keys, panel.view.latest))
+    lines = panel.selection.graphs[key].definition.lines(keys, panel.view.latest)
+    return any(line.key in keys for line in lines)
 
 
 def _past_text(panel: GraphsPanel) -> str:
     """Return the time of the listed values unless they are the latest, otherwise ""."""
     until_ns = panel.data.scale.until_ns
     now_ns = panel.data.now_ns
-    at_ns = panel.visible_time(panel.pinned_ns) or (until_ns if until_ns < now_ns and panel.range.selected else None)
-    return "" if at_ns is None else f"Values at {row_time_text(at_ns, now_ns, clock_style(panel.view.times))}"
+    if selected_ns := panel.visible_time(panel.pinned_ns):
+        at_ns = selected_ns
+    elif until_ns < now_ns and panel.range.selected:
+        at_ns = until_ns
+    else:
+        return ""
+    return f"Values at {row_time_text(at_ns, now_ns, clock_style(panel.view.times))}"
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
@@ -122,6 +129,7 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
     if _is_in_view(panel, key):
         panel.shown.toggle(key)
         return
+
     keys = [shown_key for shown_key in panel.shown.keys if shown_key != key]
     panel.shown.choose([*keys, key])
     if not _is_in_view(panel, key):
@@ -132,9 +140,9 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
 def offered_graphs(panel: GraphsPanel, keys: Sequence[str]) -> dict[str, str]:
     """Return the titles, by key, of those of an incident's graphs that have data and are not in view."""
     titles = panel.selection.titles
-    known = series_keys(panel.data.periods)
-    hidden = (key for key in panel.selection.available(keys) if not _is_in_view(panel, key))
-    return {key: titles[key] for key in hidden if _has_data(panel, key, known)}
+    series = series_keys(panel.data.periods)
+    hidden_keys = (key for key in panel.selection.available(keys) if not _is_in_view(panel, key))
+    return {key: titles[key] for key in hidden_keys if _has_data(panel, key, series)}
 
 
 def show_latency(panel: GraphsPanel, rpc: str, statistic: str) -> None:
@@ -158,21 +166,28 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
     """Return `listed_graphs` as a menu, for a window without room for the list. It is deleted when it closes."""
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-    keys = series_keys(panel.data.periods)
     if when := _past_text(panel):
         menu.addAction(when).setEnabled(False)
     for limit in _limit_texts(panel):
         menu.addAction(limit).setEnabled(False)
+
+    keys = series_keys(panel.data.periods)
+    selected_ns = panel.visible_time(panel.pinned_ns)
     for row in listed_graphs(panel):
         if not row.key:
             menu.addSeparator()
             continue
-        overview = graph_overview(
-            panel.selection.graphs[row.key].definition, panel.data, keys, panel.visible_time(panel.pinned_ns)
-        )
-        value = f"{overview.value}, {overview.note}" if overview.is_old else overview.value
+
+        overview = graph_overview(panel.selection.graphs[row.key].definition, panel.data, keys, selected_ns)
+        if overview.is_off:
+            value = TURNED_OFF
+        elif overview.is_old:
+            value = f"{overview.value}, {overview.note}"
+        else:
+            value = overview.value
+
         title = " ".join(row.title.split()).replace("&", "&&")
-        action = menu.addAction(f"{title}\t{TURNED_OFF if overview.is_off else value}")
+        action = menu.addAction(f"{title}\t{value}")
         action.setCheckable(True)
         action.setChecked(_is_in_view(panel, row.key))
         action.triggered.connect(partial(toggle_in_view, panel, row.key))
@@ -204,6 +219,7 @@ class GraphList(QTreeWidget):
         super().__init__(columnCount=_SIGN + 1)
         self._panel = panel
         self.rows: dict[ListedGraph, QTreeWidgetItem] = {}
+
         self.setAccessibleName("Custom metrics and more graphs")
         self.setHeaderHidden(True)
         self.setRootIsDecorated(False)
@@ -216,6 +232,7 @@ class GraphList(QTreeWidget):
         self.setMinimumHeight(1)
         self.setSizeAdjustPolicy(self.SizeAdjustPolicy.AdjustToContents)
         self.setItemDelegateForColumn(_SPARKLINE, _Sparkline(self))
+
         header = self.header()
         header.setStretchLastSection(False)
         header.setResizeContentsPrecision(0)  # only the rows in view
@@ -223,13 +240,16 @@ class GraphList(QTreeWidget):
         header.setSectionResizeMode(_NAME, QHeaderView.ResizeMode.Stretch)
         header.setSectionResizeMode(_SPARKLINE, QHeaderView.ResizeMode.Fixed)
         header.resizeSection(_SPARKLINE, COLUMNS)
+
         self.clicked.connect(self._activate)
         self.verticalScrollBar().valueChanged.connect(self._show_values)
         panel.updated.connect(self._refresh)
+
         self.filter = QLineEdit(placeholderText="Filter metrics", clearButtonEnabled=True)
         self.filter.setAccessibleName("Filter metrics")
         self.filter.textChanged.connect(self._refresh)
         panel.view.leaving_cluster.connect(self.filter.clear)
+
         self._filter_row = QWidget()
         self._filter_row.setLayout(vbox(self.filter, margins=(MARGIN // 2, 2, MARGIN, 0)))
         self._filter_row.hide()
@@ -239,27 +259,34 @@ class GraphList(QTreeWidget):
     def _refresh(self) -> None:
         if not self.isVisible():
             return
-        count = sum(key.startswith(METRIC) for key in self._panel.selection.graphs)
-        self._filter_row.setVisible(count >= _FILTER_FROM or bool(self.filter.text()))
-        if (listed := listed_graphs(self._panel, self.filter.text().lower().split())) != list(self.rows):
-            self._show_rows(listed)
-        self._show_values()
-        names = [row.title for row in self.rows if row.key]
-        needed = max(map(self.fontMetrics().horizontalAdvance, names), default=0) + self.fontMetrics().height()
-        room = self.viewport().width() - sum(map(self.columnWidth, (_VALUE, _NOTE, _SIGN)))
-        self.setColumnWidth(_SPARKLINE, max(COLUMNS // 2, min(room - needed, COLUMNS)))
-        self.setColumnHidden(_SPARKLINE, room - needed < COLUMNS // 2)  # a name says more than its sparkline
 
-    def _show_rows(self, listed: Sequence[ListedGraph]) -> None:
+        metric_count = sum(key.startswith(METRIC) for key in self._panel.selection.graphs)
+        self._filter_row.setVisible(metric_count >= _FILTER_FROM or bool(self.filter.text()))
+        rows = listed_graphs(self._panel, words=self.filter.text().lower().split())
+        if rows != list(self.rows):
+            self._show_rows(rows)
+        self._show_values()
+
+        # A name says more than its sparkline, so the sparklines only get the room that is left.
+        names = [row.title for row in self.rows if row.key]
+        names_px = max(map(self.fontMetrics().horizontalAdvance, names), default=0) + self.fontMetrics().height()
+        values_px = sum(map(self.columnWidth, (_VALUE, _NOTE, _SIGN)))
+        spare_px = self.viewport().width() - values_px - names_px
+        self.setColumnWidth(_SPARKLINE, max(COLUMNS // 2, min(spare_px, COLUMNS)))
+        self.setColumnHidden(_SPARKLINE, spare_px < COLUMNS // 2)
+
+    def _show_rows(self, rows: Sequence[ListedGraph]) -> None:
         """Replace the rows, and keep the current one and the scroll position."""
         current = next((row for row, item in self.rows.items() if item is self.currentItem()), None)
         position = self.verticalScrollBar().value()
+
         # This comes first: a scroll bar that comes or goes resizes the list, which calls `_refresh` again.
-        self.rows = {row: _item_of(row) for row in listed}
+        self.rows = {row: _item_of(row) for row in rows}
         self.clear()
         self.addTopLevelItems(list(self.rows.values()))
         for row, item in self.rows.items():
             item.setFirstColumnSpanned(not row.key)
+
         if current in self.rows:
             self.setCurrentItem(self.rows[current])
         self.doItemsLayout()  # or the scroll bar returns later, and `resizeEvent` scrolls to the current row
@@ -268,23 +295,27 @@ class GraphList(QTreeWidget):
     def _show_values(self) -> None:
         """Fill only the rows in view, because there can be over a hundred."""
         panel = self._panel
-        theme = self._panel.view.theme
-        keys = series_keys(self._panel.data.periods)
+        theme = panel.view.theme
+        keys = series_keys(panel.data.periods)
         top = self.verticalScrollBar().value()
         count = self.height() // self.fontMetrics().height() + 1
+
         for row, item in list(self.rows.items())[top : top + count]:
             item.setForeground(_NAME, theme.text)
             if (graph := panel.selection.graphs.get(row.key)) is None:
                 continue
+
             overview = graph_overview(graph.definition, panel.data, keys, panel.visible_time(panel.pinned_ns))
-            sign, action = ("minus", "remove") if _is_in_view(panel, row.key) else ("plus", "add")
             item.setText(_VALUE, TURNED_OFF if overview.is_off else overview.value or "no data")
             item.setForeground(_VALUE, theme.text if overview.value and not overview.is_old else theme.text_tertiary)
             item.setText(_NOTE, overview.note)
             item.setForeground(_NOTE, theme.text_tertiary)
-            item.setIcon(_SIGN, line_icon(sign, theme.text_secondary))
             item.setData(_SPARKLINE, Qt.ItemDataRole.UserRole, overview.sparkline.tolist())
+
+            sign, action = ("minus", "remove") if _is_in_view(panel, row.key) else ("plus", "add")
+            item.setIcon(_SIGN, line_icon(sign, theme.text_secondary))
             item.setData(_SIGN, Qt.ItemDataRole.AccessibleTextRole, f"{action} graph")
+
             has_history = graph.definition.metric is None or _has_data(panel, row.key, keys)
             history = "" if has_history else "It has no history until its graph is added."
             tip = row.title, graph.definition.explanation, history, f"Click to {action} its graph."
@@ -326,16 +357,19 @@ class _Sparkline(QStyledItemDelegate):
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         super().paint(painter, option, index)
         points = np.array(index.data(Qt.ItemDataRole.UserRole) or ())
-        known = np.flatnonzero(~np.isnan(points))
-        if len(known):
-            values = points[known] - min(0.0, points[known].min())
-            draw_graph(
-                painter,
-                QRectF(option.rect).adjusted(0, 6.5, 0, -6.5),
-                zip(known.tolist(), values.tolist(), strict=True),
-                known[1:][np.diff(known) > 1].tolist(),
-                (0, COLUMNS - 1),
-                # A steady value is a line in the middle, and not at the top.
-                max(float(values.max()), 2 * median(values)),
-                QPen(theme_of(option.widget).text_tertiary, 1),
-            )
+        columns = np.flatnonzero(~np.isnan(points))
+        if not len(columns):
+            return
+
+        values = points[columns] - min(0.0, points[columns].min())
+        columns_after_gaps = columns[1:][np.diff(columns) > 1]
+        draw_graph(
+            painter,
+            area=QRectF(option.rect).adjusted(0, 6.5, 0, -6.5),
+            samples=zip(columns.tolist(), values.tolist(), strict=True),
+            breaks=columns_after_gaps.tolist(),
+            span=(0, COLUMNS - 1),
+            # A steady value is a line in the middle, and not at the top.
+            top=max(float(values.max()), 2 * median(values)),
+            pen=QPen(theme_of(option.widget).text_tertiary, 1),
+        )

@@ -18,8 +18,7 @@ from helios_desktop.qt.widgets.painting import fit_name, measure_text
 _STROKE_PX: Final = 14
 _COLUMNS: Final = ("at 00:00", "000000", "000000")
 """The columns of values have room for these texts at least."""
-_VALUE: Final = 1
-_PEAK: Final = 3
+_NAME, _VALUE, _USUAL, _PEAK = range(4)
 _PADDING_PX: Final = 9
 _SCROLL_BAR_PX: Final = 6
 _BOLD: Final = QFont.Weight.DemiBold
@@ -40,8 +39,10 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, style: Gr
         style: Determines whether the names need room for a sample of their stroke.
     """
     value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
-    texts_px = math.ceil(name_px + 2 * value_px) + (_STROKE_PX + 4) * _has_strokes(style)
-    return texts_px + math.ceil(measure_text("at 00:00:00", font_px - 1)) + 4 * _PADDING_PX + _SCROLL_BAR_PX
+    texts_px = math.ceil(name_px + 2 * value_px)
+    stroke_px = _STROKE_PX + 4 if _has_strokes(style) else 0
+    title_px = math.ceil(measure_text("at 00:00:00", font_px - 1))
+    return stroke_px + texts_px + title_px + 4 * _PADDING_PX + _SCROLL_BAR_PX
 
 
 def _has_strokes(style: GraphStyle) -> bool:
@@ -64,6 +65,7 @@ class LegendTable(QTableWidget):
         super().__init__(0, 1 + len(_COLUMNS), parent)
         self._rows: Sequence[LegendRow] = ()
         self._scrolled_for = (0, 0)
+
         self.setProperty("kind", "legend")
         self.setShowGrid(False)
         self.setWordWrap(False)
@@ -73,11 +75,12 @@ class LegendTable(QTableWidget):
         self.setSelectionMode(self.SelectionMode.NoSelection)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+
         self.verticalHeader().hide()
         self.verticalHeader().setMinimumSectionSize(1)
         self.horizontalHeader().setDefaultAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.horizontalHeader().setSectionResizeMode(QHeaderView.ResizeMode.Fixed)
-        self.horizontalHeader().setSectionResizeMode(0, QHeaderView.ResizeMode.Stretch)
+        self.horizontalHeader().setSectionResizeMode(_NAME, QHeaderView.ResizeMode.Stretch)
         self.horizontalHeader().setSectionsClickable(False)
         self.cellClicked.connect(self._activate)
 
@@ -91,93 +94,117 @@ class LegendTable(QTableWidget):
             leader: The leader at that time, if known.
             has_titles: Show the column titles. They also appear if rows do not fit, or if the lines have a sender.
         """
+        rows = placed.graph.legend_rows(leader)
         self._graph = placed.graph
-        px = placed.style.measures.axis + 1
-        self._rows = rows = placed.graph.legend_rows(leader)
-        row_px = ui_font(px).pixelSize() + 5
-        titles = when.splitlines()
-        fitting = place.height() // row_px - len(titles)
+        self._rows = rows
         self.setAccessibleName(f"Values of {placed.graph.definition.title}")
-        count = f"{fitting} of {len(rows)}" if len(rows) > fitting else ""
+
+        px = placed.style.measures.axis + 1
+        row_px = ui_font(px).pixelSize() + 5
+        title_lines = when.splitlines()
+        max_rows = place.height() // row_px - len(title_lines)
+
+        count = f"{max_rows} of {len(rows)}" if len(rows) > max_rows else ""
         sender = f"from {placed.style.names.of(placed.graph.sender)}" if placed.graph.sender else ""
         self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
         header = self.horizontalHeader()
-        if header.styleSheet() != (sheet := header_sheet(px - 1)):
+        sheet = header_sheet(px - 1)
+        if header.styleSheet() != sheet:
             header.setStyleSheet(sheet)
-        header.setFixedHeight(row_px * len(titles))
+        header.setFixedHeight(row_px * len(title_lines))
         header.setVisible(has_titles or bool(count or sender))
+
         self.verticalHeader().setDefaultSectionSize(row_px)
         self.setRowCount(len(rows))
-        top = place.top() + (8 if header.isHidden() else 0)
-        self.setGeometry(
-            place.left(), top, place.width(), row_px * (min(fitting, len(rows)) + len(titles) * (not header.isHidden()))
-        )
+        top = place.top()
+        height = row_px * min(max_rows, len(rows))
+        if header.isHidden():
+            top += 8
+        else:
+            height += row_px * len(title_lines)
+        self.setGeometry(place.left(), top, place.width(), height)
         self.show()
+
         texts = [_texts(placed, row) for row in rows]
-        for column, width in enumerate(_values_px(px)):
-            widest = max(measure_text(line[column], px, _BOLD) for line in texts)
-            title_px = 0 if column else measure_text(titles[-1], px - 1)
-            self.setColumnWidth(column + 1, max(width, round(max(widest, title_px)) + _PADDING_PX))
-        highest = max(range(len(rows)), key=lambda at: rows[at].peak or 0, default=-1)
+        for column, min_px in enumerate(_values_px(px), _VALUE):
+            text_px = max(measure_text(line[column - _VALUE], px, _BOLD) for line in texts)
+            if column == _VALUE:
+                text_px = max(text_px, measure_text(title_lines[-1], px - 1))
+            self.setColumnWidth(column, max(min_px, round(text_px) + _PADDING_PX))
+
+        peak_row = max(range(len(rows)), key=lambda number: rows[number].peak or 0)
         for number, row in enumerate(rows):
-            self._show_row(placed, number, row, px, is_highest=number == highest and len(rows) > 1)
-        if (highest, fitting) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
-            self._scrolled_for = highest, fitting
+            self._show_row(placed, number, row, px, is_highest=number == peak_row and len(rows) > 1)
+        if (peak_row, max_rows) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
+            self._scrolled_for = peak_row, max_rows
             self.updateGeometries()  # the scroll bar does not know the new rows yet
-            self.scrollTo(self.model().index(highest, 0))
+            self.scrollTo(self.model().index(peak_row, _NAME))
 
     def _show_row(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
         graph = placed.graph
-        style = placed.style
         theme = placed.style.theme
-        colour, stroke = placed.pen_of(row.line)
         is_hidden = graph.isolated not in (None, row.line.name)
-        has_stroke = _has_strokes(style) and row.line.is_member
-        room = self.width() - sum(map(self.columnWidth, (1, 2, 3))) - _PADDING_PX - (_STROKE_PX + 4) * has_stroke
-        room -= _SCROLL_BAR_PX if self.verticalScrollBar().isVisible() else 0
-        statistic = row.line.name.removeprefix(row.line.member)
-        name = fit_name(
-            names=style.names,
-            name=row.line.member,
-            px=px,
-            width=room - measure_text(statistic, px),
-            weight=QFont.Weight.Normal,
-        )
+        self._show_name(placed, number, row, px, is_hidden=is_hidden)
+
         values = (row.value, row.usual, row.peak)
-        texts = [name + statistic, *_texts(placed, row)]
-        for column, (text, value) in enumerate(zip(texts, (None, *values), strict=True)):
-            if (item := self.item(number, column)) is None:
-                self.setItem(number, column, item := QTableWidgetItem())
-                side = Qt.AlignmentFlag.AlignRight if column else Qt.AlignmentFlag.AlignLeft
-                item.setTextAlignment(side | Qt.AlignmentFlag.AlignVCenter)
-            if value is None:
-                ink = theme.text_tertiary
-            elif value > graph.definition.threshold:
-                ink = theme.warning
-            else:
-                ink = theme.text
+        for column, text, value in zip((_VALUE, _USUAL, _PEAK), _texts(placed, row), values, strict=True):
+            is_link = _is_link(row, column)
+            item = self._prepare_cell(number, column, is_enabled=is_link or self._can_isolate(row))
             item.setText(text)
-            is_link = column in (_VALUE, _PEAK) and value is not None
-            item.setFlags(Qt.ItemFlag.ItemIsEnabled if is_link or self._can_isolate(row) else Qt.ItemFlag.NoItemFlags)
-            item.setForeground(theme.text_tertiary if is_hidden else ink if column else QColor(colour.name()))
+            item.setToolTip(plain_tip(f"{text}\nClick to open the message" if is_link else text))
+
+            if is_hidden or value is None:
+                item.setForeground(theme.text_tertiary)
+            elif value > graph.definition.threshold:
+                item.setForeground(theme.warning)
+            else:
+                item.setForeground(theme.text)
+
             font = QFont(ui_font(px, _BOLD if is_highest and column == _PEAK else QFont.Weight.Normal))
             font.setUnderline(is_link and column == _VALUE and graph.data.pointed_ns is not None)
             item.setFont(font)
-            tip = (
-                text if column else row.line.name + (f", from {graph.sender} to all its peers" if graph.sender else "")
-            )
-            item.setToolTip(plain_tip(f"{tip}\nClick to open the message" if is_link else tip))
-            if not column:
-                item.setData(Qt.ItemDataRole.AccessibleTextRole, row.line.name)
-                item.setIcon(_stroke_icon(colour, stroke) if has_stroke else QIcon())
+
+    def _show_name(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_hidden: bool) -> None:
+        style = placed.style
+        line = row.line
+        has_stroke = _has_strokes(style) and line.is_member
+        statistic = line.name.removeprefix(line.member)
+
+        room = self.width() - sum(map(self.columnWidth, (_VALUE, _USUAL, _PEAK))) - _PADDING_PX
+        if has_stroke:
+            room -= _STROKE_PX + 4
+        if self.verticalScrollBar().isVisible():
+            room -= _SCROLL_BAR_PX
+        name = fit_name(style.names, line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
+
+        item = self._prepare_cell(number, _NAME, is_enabled=self._can_isolate(row))
+        item.setText(name + statistic)
+        item.setData(Qt.ItemDataRole.AccessibleTextRole, line.name)
+        sender = placed.graph.sender
+        item.setToolTip(plain_tip(f"{line.name}, from {sender} to all its peers" if sender else line.name))
+
+        colour, stroke = placed.pen_of(line)
+        item.setFont(ui_font(px, QFont.Weight.Normal))
+        item.setForeground(style.theme.text_tertiary if is_hidden else QColor(colour.name()))
+        item.setIcon(_stroke_icon(colour, stroke) if has_stroke else QIcon())
+
+    def _prepare_cell(self, number: int, column: int, *, is_enabled: bool) -> QTableWidgetItem:
+        item = self.item(number, column)
+        if item is None:
+            item = QTableWidgetItem()
+            self.setItem(number, column, item)
+            side = Qt.AlignmentFlag.AlignLeft if column == _NAME else Qt.AlignmentFlag.AlignRight
+            item.setTextAlignment(side | Qt.AlignmentFlag.AlignVCenter)
+        item.setFlags(Qt.ItemFlag.ItemIsEnabled if is_enabled else Qt.ItemFlag.NoItemFlags)
+        return item
 
     def _can_isolate(self, row: LegendRow) -> bool:
         return (row.peak is not None or row.line.is_total) and len(self._graph.all_lines) > 1
 
     def _activate(self, number: int, column: int) -> None:
         row = self._rows[number]
-        is_link = {_VALUE: row.value, _PEAK: row.peak}.get(column) is not None
-        if is_link and (sample := self._graph.sample_of(row.line, is_peak=column == _PEAK)):
+        sample = self._graph.sample_of(row.line, is_peak=column == _PEAK) if _is_link(row, column) else None
+        if sample:
             self.sample_opened.emit(self._graph.definition, row.line, sample)
         elif self._can_isolate(row):
             name = None if row.line.name == self._graph.isolated else row.line.name
@@ -191,15 +218,26 @@ class LegendTable(QTableWidget):
             super().keyPressEvent(event)
 
 
+def _is_link(row: LegendRow, column: int) -> bool:
+    """Return whether the cell shows a sample, whose message can be opened."""
+    if column == _VALUE:
+        return row.value is not None
+    return column == _PEAK and row.peak is not None
+
+
 def _texts(placed: PlacedGraph, row: LegendRow) -> list[str]:
     definition = placed.graph.definition
-    missing = "" if row.line.is_total else "\N{EN DASH}"
-    value, peak = (missing if number is None else definition.value_text(number) for number in (row.value, row.peak))
-    return [
-        "leader" if row.is_leader else value or "\N{EN DASH}",
-        missing if row.usual is None else definition.usual_text(row.usual),
-        peak,
-    ]
+    if row.is_leader:
+        value = "leader"
+    elif row.value is None:
+        value = "\N{EN DASH}"
+    else:
+        value = definition.value_text(row.value)
+
+    placeholder = "" if row.line.is_total else "\N{EN DASH}"
+    usual = placeholder if row.usual is None else definition.usual_text(row.usual)
+    peak = placeholder if row.peak is None else definition.value_text(row.peak)
+    return [value, usual, peak]
 
 
 def _stroke_icon(colour: QColor, stroke: Qt.PenStyle) -> QIcon:

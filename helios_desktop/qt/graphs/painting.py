@@ -13,7 +13,8 @@ def draw_horizontal_line(painter: QPainter, x: float, y: float, width: float, co
     """Draw a line from `x` to `x + width`, `px` thick and centred on `y`, on whole pixels of the screen."""
     ratio = painter.device().devicePixelRatioF()
     thickness = max(1, math.floor(px * ratio)) / ratio
-    painter.fillRect(QRectF(x, round((y - thickness / 2) * ratio) / ratio, width, thickness), colour)
+    top = round((y - thickness / 2) * ratio) / ratio
+    painter.fillRect(QRectF(x, top, width, thickness), colour)
 
 
 def draw_dashes(painter: QPainter, x: float, y: float, width: float, colour: QColor, px: int) -> None:
@@ -31,6 +32,7 @@ def draw_hatch(painter: QPainter, area: QRectF, colour: QColor) -> None:
         painter.setClipRect(area, Qt.ClipOperation.IntersectClip)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setPen(QPen(colour, 0.7))
+
         # The lines belong to the screen and not to the area, so that they do not move while it grows.
         first = math.floor(area.left() / _HATCH_PX) * _HATCH_PX
         count = math.ceil((area.width() + area.height()) / _HATCH_PX) + 1

@@ -1,16 +1,10 @@
 """The graphs and what the user does with them: drag, wheel, pointer and keys."""
 
 from functools import partial
-from itertools import islice
 from typing import Any, Final
 
 from PySide6.QtCore import QEvent, QObject, QPointF, QSettings, Qt, QTimer, Signal
-from PySide6.QtGui import (
-    QCursor,
-    QHideEvent,
-    QKeyEvent,
-    QPaintEvent,
-)
+from PySide6.QtGui import QCursor, QHideEvent, QKeyEvent, QPaintEvent
 from PySide6.QtWidgets import QToolTip
 
 from helios_desktop.core.graphs.graph import GraphRow
@@ -123,46 +117,64 @@ class GraphsPanel(GraphCanvas):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Arrows move the selected time, and with Shift the range; plus and minus zoom, and 0 resets."""
-        view = (self.scale.since_ns / NS, self.scale.until_ns / NS)
+        range_s = (self.scale.since_ns / NS, self.scale.until_ns / NS)
+        step_ns = self.scale.span_ns // _POINTER_STEPS
         key = event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
+
         if key in (Qt.Key.Key_0, Qt.Key.Key_Home):
             self.view.navigator.reset_zoom()
-        elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and not is_shifted:
-            step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
-            at_ns = (self.visible_time(self.pinned_ns) or self.scale.until_ns) + step_ns
-            sample_ns = next((graph.sample_time(at_ns) for graph in self.graphs), at_ns)
-            at_ns = sample_ns if abs(sample_ns - at_ns) < abs(step_ns) // 2 else at_ns
-            self._point_at(None)
-            self.pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
-        elif (moved := range_after_key(key, view)) is not None:
-            self.range.select(*moved)
+        elif key == Qt.Key.Key_Left and not is_shifted:
+            self._move_selected_time(-step_ns)
+        elif key == Qt.Key.Key_Right and not is_shifted:
+            self._move_selected_time(step_ns)
+        elif new_range_s := range_after_key(key, range_s):
+            self.range.select(*new_range_s)
         else:
             super().keyPressEvent(event)
+
+    def _move_selected_time(self, step_ns: int) -> None:
+        """Move the selected time. It snaps to a sample of the first graph that is less than half a step away."""
+        from_ns = self.visible_time(self.pinned_ns) or self.scale.until_ns
+        at_ns = from_ns + step_ns
+        if self.graphs:
+            sample_ns = self.graphs[0].sample_time(at_ns)
+            if abs(sample_ns - at_ns) < abs(step_ns) // 2:
+                at_ns = sample_ns
+
+        self._point_at(None)
+        self.pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
 
     def _tip(self, at_ns: int, lane: int, graph: GraphRow | None) -> str:
         """Return the tool tip: a role, a fault, a note, or what a graph shows."""
         is_lane, node = self._lane_at(lane)
         if at_ns < self.scale.since_ns:  # in the gutter
-            return f"{graph.definition.title}\n{graph.definition.explanation}".strip() if graph else node or ""
+            if graph is None:
+                return node or ""
+            return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
         if is_lane:
             return self.lanes.tip(node, at_ns, self.view.times)
-        bars = (
-            bar for bar in self._style.faults if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns)
-        )
-        rows = sorted((row for bar in bars for row in bar.rows), key=lambda row: not row.covers(at_ns))
-        words = [f"{row.text} {row.duration}".strip() for row in rows[:_MAX_TIP_ROWS]]
-        if graph is not None:
-            words += (marker.text for marker in self._style.markers if self._is_near(at_ns, marker.at_ns, marker.at_ns))
-            bands = (band for band in self._style.bands if self._is_near(at_ns, band.since_ns, band.until_ns))
-            words += (band.text or "No data" for band in islice(bands, 1))
-            words += (f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
-            words = words or ["Turned off" if graph.reading.value else "No data"]
-        return "\n".join(words)
+
+        style = self._style
+        bars = (bar for bar in style.faults if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns))
+        rows = [row for bar in bars for row in bar.rows]
+        rows.sort(key=lambda row: not row.covers(at_ns))
+        lines = [f"{row.text} {row.duration}".strip() for row in rows[:_MAX_TIP_ROWS]]
+        if graph is None:
+            return "\n".join(lines)
+
+        lines += (marker.text for marker in style.markers if self._is_near(at_ns, marker.at_ns, marker.at_ns))
+        band = next((band for band in style.bands if self._is_near(at_ns, band.since_ns, band.until_ns)), None)
+        if band is not None:
+            lines.append(band.text or "No data")
+        lines += (f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
+        if not lines:
+            return "Turned off" if graph.reading.value else "No data"
+        return "\n".join(lines)
 
     def _role_row(self, at_ns: int, lane: int) -> Row | None:
         source = self.view.source
-        (is_lane, node) = self._lane_at(lane)
+        is_lane, node = self._lane_at(lane)
         start_ns = self.lanes.start_ns(node, at_ns) if is_lane else None
         if source is None or start_ns is None:
             return None
@@ -171,8 +183,12 @@ class GraphsPanel(GraphCanvas):
 
     def _lane_at(self, number: int) -> tuple[bool, str | None]:
         """Return whether a lane of roles has this number, and its node; None for the lane *Leader*."""
-        lane = dict(enumerate(self.node_lanes, len(FIXED_LANES))).get(number)
-        return (number == 0, None) if lane is None else (True, lane.node)
+        lanes = self.node_lanes
+        index = number - len(FIXED_LANES)
+        if 0 <= index < len(lanes):
+            return True, lanes[index].node
+        return number == 0, None
 
     def _is_near(self, at_ns: int, since_ns: int, until_ns: int) -> bool:
-        return max(since_ns - at_ns, at_ns - until_ns) <= _REACH_PX * self.scale.span_ns / self.scale.width_px
+        distance_ns = max(since_ns - at_ns, at_ns - until_ns)
+        return distance_ns <= _REACH_PX * self.scale.span_ns / self.scale.width_px

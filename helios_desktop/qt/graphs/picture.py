@@ -9,32 +9,35 @@ from helios_desktop.qt.graphs.stack import GraphStack
 from helios_desktop.qt.widgets.painting import draw_text
 
 
-def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: str) -> QImage:
+def graph_picture(original: PlacedGraph, title: QWidget, table: QWidget, caption: str) -> QImage:
     """Return a graph with its legend, a time axis and a caption, in the resolution of the screen.
 
     Args:
-        shown: The graph as it is on the canvas.
+        original: The graph as it is on the canvas.
         title: The graph's `GraphTitle`.
         table: The graph's `LegendTable`. It is left out if it is hidden.
         caption: The line below the time axis.
     """
+    style = original.style
+    data = original.graph.data
+
     stack = GraphStack(None)
-    style = shown.style
-    data = shown.graph.data
     stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
-    size = QSize(round(shown.area.right()), round(shown.area.height()) + title.height() + GAP_PX + AXIS_PX)
-    (area,) = stack.arrange(size, round(shown.area.left()), 0, 1, 0)
-    stack.draw([PlacedGraph(shown.graph, area, style)], data.scale, style, data.now_ns)
-    picture = QImage(
-        (size + QSize(style.measures.names, AXIS_PX)) * table.devicePixelRatioF(), QImage.Format.Format_RGB32
-    )
-    picture.setDevicePixelRatio(table.devicePixelRatioF())
+    size = QSize(round(original.area.right()), round(original.area.height()) + title.height() + GAP_PX + AXIS_PX)
+    (area,) = stack.arrange(size, gutter=round(original.area.left()), lanes_px=0, count=1, others_px=0)
+    stack.draw([PlacedGraph(original.graph, area, style)], data.scale, style, data.now_ns)
+
+    ratio = table.devicePixelRatioF()
+    picture_size = size + QSize(style.measures.names, AXIS_PX)
+    picture = QImage(picture_size * ratio, QImage.Format.Format_RGB32)
+    picture.setDevicePixelRatio(ratio)
     picture.fill(style.theme.background)
+
     with QPainter(picture) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
         title.render(painter, QPoint(), QRegion(), QWidget.RenderFlag.DrawChildren)
         draw_text(
-            painter=painter,
+            painter,
             x=0,
             middle=size.height() + AXIS_PX / 2,
             text=caption,
@@ -42,8 +45,9 @@ def graph_picture(shown: PlacedGraph, title: QWidget, table: QWidget, caption: s
             px=style.measures.body,
         )
         if not table.isHidden():
-            at = table.pos() + QPoint(0, round(area.top() - shown.area.top()))
-            table.render(painter, at, QRegion(), QWidget.RenderFlag.DrawChildren)
+            corner = table.pos() + QPoint(0, round(area.top() - original.area.top()))
+            table.render(painter, corner, QRegion(), QWidget.RenderFlag.DrawChildren)
+
     stack.hide()
     stack.deleteLater()
     return picture

@@ -21,14 +21,14 @@ from helios_protocol.timestamps import EpochNs
 
 AXIS_PX: Final = 20
 GAP_PX: Final = 12
-"""Between two plots."""
+"""The distance between two plots."""
 NAME_GAP_PX: Final = 10
 MIN_GRAPH_PX: Final = 60
 FIRST_GRAPH_PX: Final = 180
 OTHER_GRAPH_PX: Final = 36
 """A further graph is only shown if the first, usually the latency, keeps its height, and this much is left."""
 TITLE_PX: Final = 22
-"""The line above each plot."""
+"""The height of the line above each plot."""
 MIN_BAND_PX: Final = 3.0
 """Even the shortest outage or gap is drawn this wide."""
 _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
@@ -38,7 +38,7 @@ class Marker(NamedTuple):
     """A vertical line across the plots: a step of the incident in the side panel, or a bookmark.
 
     Attributes:
-        text: Its words at the pointer.
+        text: The tool tip of the line.
         is_note: The line marks a bookmark, and is dashed.
     """
 
@@ -73,9 +73,9 @@ class GraphStyle(NamedTuple):
     def colour_of(self, node: str) -> QColor:
         """Return the colour of the member with the ID `node`, as on its card; the accent colour for an unknown ID."""
         member = self.colours.get(node)
-        return (
-            self.theme.accent if member is None else QColor(member.dark if self.theme.name == "dark" else member.light)
-        )
+        if member is None:
+            return self.theme.accent
+        return QColor(member.dark if self.theme.name == "dark" else member.light)
 
 
 class PlacedGraph:
@@ -95,13 +95,17 @@ class PlacedGraph:
     def pen_of(self, line: GraphLine, node: str | None = None) -> tuple[QColor, Qt.PenStyle]:
         """Return the colour and the stroke of a line, or of the part that `node` has measured."""
         theme = self.style.theme
-        node = self.graph.sender if node is None and line.has_sender else node
-        node = line.member if line.is_member else node or ""
         if line.key.is_bound and len(self.graph.all_lines) > 1:
             return theme.text_tertiary, Qt.PenStyle.SolidLine
+
+        if line.is_member:
+            node = line.member
+        elif node is None:
+            node = self.graph.sender if line.has_sender else ""
         member = self.style.colours.get(node)
         colour = QColor(theme.text) if member is None else self.style.colour_of(node)
         colour.setAlphaF(0.6 if line.is_faint else 1)
+
         if member and line.is_member:
             stroke = member.stroke
         elif line.is_faint:
@@ -116,14 +120,14 @@ class PlacedGraph:
         The labels are "" if the graph has no lines.
         """
         graph = self.graph
-        ticks = graph.axis.ticks(
-            graph.definition.quantity.tick, int(self.area.height() // scaled(2 * self.style.measures.axis)) + 1
-        )
+        max_ticks = int(self.area.height() // scaled(2 * self.style.measures.axis)) + 1
+        ticks = graph.axis.ticks(graph.definition.quantity.tick, max_ticks)
         return [(share, text if graph.lines else "") for share, text in ticks]
 
 
 def ticks_px(graph: GraphRow, measures: Measures) -> int:
     """Return the width of the value axis in pixels. It always fits `1 000 ms`, so that the plots rarely move."""
-    ticks = graph.axis.ticks(graph.definition.quantity.tick) if graph.lines else ()
-    texts = "0\N{NO-BREAK SPACE}" + latency_text(100), *(text for _share, text in ticks)
+    texts = ["0\N{NO-BREAK SPACE}" + latency_text(100)]
+    if graph.lines:
+        texts += (text for _share, text in graph.axis.ticks(graph.definition.quantity.tick))
     return math.ceil(max(measure_text(text, measures.axis) for text in texts)) + NAME_GAP_PX

@@ -2,24 +2,13 @@
 
 from collections.abc import Sequence
 
-from PySide6.QtCore import (
-    QObject,
-    QRect,
-    Signal,
-)
+from PySide6.QtCore import QObject, QRect, Signal
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.definitions import (
-    LATENCY,
-)
+from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.legend_table import LegendTable
-from helios_desktop.qt.graphs.placed_graph import (
-    GAP_PX,
-    NAME_GAP_PX,
-    TITLE_PX,
-    PlacedGraph,
-)
+from helios_desktop.qt.graphs.placed_graph import GAP_PX, NAME_GAP_PX, TITLE_PX, PlacedGraph
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.title import GraphMenu, GraphTitle
 from helios_desktop.qt.style.measures import scaled
@@ -49,6 +38,7 @@ class PlotLabels(QObject):
         self._selection = selection
         self._canvas = canvas
         self.tables: list[LegendTable] = []
+
         self.rpc_menu = GraphMenu("Kind of RPC")
         self.statistic_menu = GraphMenu("Statistic")
         self._titles = {LATENCY: GraphTitle(view, canvas, self.rpc_menu, self.statistic_menu)}
@@ -67,18 +57,22 @@ class PlotLabels(QObject):
     def place(self, drawn: Sequence[PlacedGraph]) -> None:
         """Put a title above each graph in `drawn`, create missing legends, and hide unused titles and legends."""
         selection = self._selection
-        titles = [self.title_of(placed.graph) for placed in drawn]
-        height = scaled(TITLE_PX)
         self.rpc_menu.show_choices(list(selection.latencies), selection.rpc)
         self.statistic_menu.show_choices(selection.latencies.get(selection.rpc, []), selection.statistic)
+
+        titles = [self.title_of(placed.graph) for placed in drawn]
+        height = scaled(TITLE_PX)
         for title, placed in zip(titles, drawn, strict=True):
-            title.setGeometry(0, round(placed.area.top()) - GAP_PX // 2 - height, self._canvas.width(), height)
+            top = round(placed.area.top()) - GAP_PX // 2 - height
+            title.setGeometry(0, top, self._canvas.width(), height)
         for title in self._titles.values():
             title.setVisible(title in titles)
+
         while len(self.tables) < len(drawn):
-            self.tables.append(LegendTable(self._canvas))
-            self.tables[-1].isolated.connect(self._view.navigator.isolate)
-            self.tables[-1].sample_opened.connect(self.sample_opened)
+            table = LegendTable(self._canvas)
+            table.isolated.connect(self._view.navigator.isolate)
+            table.sample_opened.connect(self.sample_opened)
+            self.tables.append(table)
         for table in self.tables[len(drawn) :]:
             table.hide()
 
@@ -100,8 +94,8 @@ class PlotLabels(QObject):
             if not graph.lines or (graph.is_off and self._view.is_present):
                 table.hide()
                 continue
+
             left = area.right() + 1 + NAME_GAP_PX
             place = QRect(left, area.top() - GAP_PX // 2, self._canvas.width() - left, area.height() + GAP_PX)
-            table.show_rows(
-                placed, place, when, leader, has_titles=table is self.tables[0] or self.tables[0].isHidden()
-            )
+            has_titles = table is self.tables[0] or self.tables[0].isHidden()
+            table.show_rows(placed, place, when, leader, has_titles=has_titles)

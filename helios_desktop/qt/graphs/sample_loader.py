@@ -39,6 +39,7 @@ class SampleLoader:
         self._reading_start = LatestTask(tasks)
         self._path: Path | None = None
         self._range = (0, 0)
+
         self.periods: Sequence[Period] = ()
         self.is_loading = False
         self.first_ns: int | None = None
@@ -59,7 +60,8 @@ class SampleLoader:
         """Stop reading, and drop what was read."""
         self._clear()
         self._reading_start.cancel()
-        self._path = self.first_ns = None
+        self._path = None
+        self.first_ns = None
 
     def request(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[Period]:
         """Start to load what is missing in the visible range, and return the known periods, oldest first.
@@ -70,20 +72,25 @@ class SampleLoader:
             scale: The visible time range.
         """
         now_ns = view.end_ns
-        since_ns = start_of(source.series, now_ns)
+        memory_since_ns = start_of(source.series, now_ns)
         if self.first_ns is None:
-            since_ns = min((since_ns, *(spans[0].since_ns for spans in source.state.role_spans.values() if spans)))
-        memory = period_in_memory(source, since_ns, now_ns)
+            role_starts_ns = (spans[0].since_ns for spans in source.state.role_spans.values() if spans)
+            memory_since_ns = min([memory_since_ns, *role_starts_ns])
+        memory = period_in_memory(source, memory_since_ns, now_ns)
+
         if view.live is None:  # only the file has all incidents
             self._load(scale.since_ns, scale.until_ns)
             return self.periods or (memory,)
-        if scale.since_ns >= since_ns:
+        if scale.since_ns >= memory_since_ns:
             self._clear()
             return (memory,)
-        self._load(scale.since_ns, min(scale.until_ns, since_ns), now_ns)
-        # Until the visible range is loaded, the time after an older one is not known to be without data.
-        recorded = [period for period in self.periods if period.until_ns > scale.since_ns or not self.is_loading]
-        return combined(recorded, memory)
+
+        self._load(scale.since_ns, min(scale.until_ns, memory_since_ns), now_ns)
+        periods = self.periods
+        if self.is_loading:
+            # Leave out the periods of an earlier range: the time after them is not yet known to be without data.
+            periods = [period for period in periods if period.until_ns > scale.since_ns]
+        return combined(periods, memory)
 
     def _clear(self) -> None:
         self._reading.cancel()
@@ -99,20 +106,23 @@ class SampleLoader:
             until_ns: The end of the range.
             end_ns: The present, if the file still grows. What is recorded later cannot be loaded yet.
         """
-        until_ns = min(until_ns, end_ns)
-        length_ns = until_ns - since_ns
-        known_since_ns, known_until_ns = self._range
-        # While the file grows, a little at its end is always missing. The clock has moved on since `until_ns` was read.
-        max_missing_ns = length_ns // _PARTS if end_ns - until_ns < NS else 0
-        is_known = known_since_ns <= since_ns and until_ns - known_until_ns <= max_missing_ns
         if self._path is None:
             return
         if self.first_ns is None and not self._reading_start.is_running:
             self._reading_start.start(self._read_start(self._path))  # the file of a new cluster was still empty
+
+        until_ns = min(until_ns, end_ns)
+        length_ns = until_ns - since_ns
         if self.first_ns is None or length_ns <= 0 or until_ns <= self.first_ns:
             return
-        if is_known and known_until_ns - known_since_ns <= _MAX_ZOOM * length_ns:
+
+        loaded_since_ns, loaded_until_ns = self._range
+        # While the file grows, a little at its end is always missing. The clock has moved on since `until_ns` was read.
+        max_missing_ns = length_ns // _PARTS if end_ns - until_ns < NS else 0
+        is_loaded = loaded_since_ns <= since_ns and until_ns - loaded_until_ns <= max_missing_ns
+        if is_loaded and loaded_until_ns - loaded_since_ns <= _MAX_ZOOM * length_ns:
             return
+
         self._range = since_ns - length_ns // 2, min(until_ns + length_ns // 2, end_ns)
         self.is_loading = True
         self._reading.start(self._read(self._path, *self._range))

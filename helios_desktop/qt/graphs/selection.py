@@ -70,42 +70,46 @@ class GraphSelection:
             self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
         except msgspec.MsgspecError:  # people can edit the file
             self._choice = GraphChoice()
+
         self.graphs = {definition.key: GraphRow(definition) for definition in definitions}
         self._standard_definitions = {key: graph.definition for key, graph in self.graphs.items()}
         self._cluster = ""
         self.standard = frozenset(self.graphs)
         """The keys of the graphs that do not depend on what the source sends."""
+
         self.latency = LATENCY
         """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
         self.latencies: dict[str, list[str]] = {}
         """The statistics that the source has for each kind of RPC."""
-        self.rpc = self.statistic = ""
-        """What the latency graph shows: the user's choice, as far as the source has it."""
+        self.rpc = ""
+        """The kind of RPC that the latency graph shows: the user's choice, if the source has it."""
+        self.statistic = ""
+        """The statistic that the latency graph shows, chosen in the same way."""
 
     @property
     def titles(self) -> dict[str, str]:
         """The titles of the graphs that the user can add, by key."""
-        found = (graph.definition for key, graph in self.graphs.items() if self._has(key))
-        return {definition.key: definition.title for definition in found}
+        return {key: graph.definition.title for key, graph in self.graphs.items() if self._has(key)}
 
     def _has(self, key: str) -> bool:
-        return key in self.graphs and key != (ROUND_TRIP if self.latency == LATENCY else LATENCY)
+        unused_latency = ROUND_TRIP if self.latency == LATENCY else LATENCY
+        return key in self.graphs and key != unused_latency
 
     def available(self, keys: Iterable[str]) -> list[str]:
         """Filter graph keys, such as "lag", to the graphs that the shown source offers, in the same order.
 
         `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs.
         """
-        between_members = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
-        found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
-        return [key for key in found if self._has(key)]
+        network_latency = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
+        unique_keys = dict.fromkeys(network_latency if key == LATENCY else key for key in keys)
+        return [key for key in unique_keys if self._has(key)]
 
     def shown(self, default_count: int) -> list[str]:
         """Return the keys of the selected graphs in order; without a selection, up to `default_count` default keys."""
         # The latency that was chosen for one cluster stands for whichever this one has.
-        chosen = dict.fromkeys(self.latency if _is_latency(key) else key for key in self._choice.shown)
-        known = [key for key in chosen if self._has(key)]
-        return known or [self.latency, *_DEFAULT][:default_count]
+        selected_keys = dict.fromkeys(self.latency if _is_latency(key) else key for key in self._choice.shown)
+        available_keys = [key for key in selected_keys if self._has(key)]
+        return available_keys or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
         """Store which graphs are selected. This does not redraw them.
@@ -114,9 +118,9 @@ class GraphSelection:
             keys: Keys of `graphs`, from top to bottom. They replace the selection, except that graphs which the
                 current cluster does not have stay selected for other clusters.
         """
-        # Those of metrics that this cluster does not have stay selected for other clusters.
-        others = [key for key in self._choice.shown if key not in self.titles and not _is_latency(key)]
-        self._store(shown=(*(LATENCY if key == self.latency else key for key in keys), *others))
+        own_keys = [LATENCY if key == self.latency else key for key in keys]
+        foreign_keys = [key for key in self._choice.shown if key not in self.titles and not _is_latency(key)]
+        self._store(shown=(*own_keys, *foreign_keys))
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
         """Store what the latency graph shows. The graph changes with the next `update_source`.
@@ -138,13 +142,16 @@ class GraphSelection:
 
     def choose_threshold(self, key: str, threshold: float | None) -> None:
         """Store the threshold of a graph for the shown cluster, in its unit. None returns to the graph's own."""
-        of_cluster = _with_entry(self._choice.thresholds.get(self._cluster, {}), key, threshold)
-        self._store(thresholds=_with_entry(self._choice.thresholds, self._cluster, of_cluster or None))
+        cluster_thresholds = _with_entry(self._choice.thresholds.get(self._cluster, {}), key, threshold)
+        self._store(thresholds=_with_entry(self._choice.thresholds, self._cluster, cluster_thresholds or None))
 
     def _customized(self, graph: GraphDefinition) -> GraphDefinition:
-        if (threshold := self._choice.thresholds.get(self._cluster, {}).get(graph.key)) is not None:
+        threshold = self._choice.thresholds.get(self._cluster, {}).get(graph.key)
+        if threshold is not None:
             graph = replace(graph, threshold=threshold, is_own_threshold=True)
-        return replace(graph, is_log=self._choice.is_log[graph.key]) if graph.key in self._choice.is_log else graph
+        if graph.key in self._choice.is_log:
+            graph = replace(graph, is_log=self._choice.is_log[graph.key])
+        return graph
 
     def peak_text(self, rpc: str, data: VisibleData) -> str:
         """Return the highest latency of `rpc`, a key of `latencies`, in `data` as `peak 80 ms`; "" without samples."""
@@ -156,9 +163,13 @@ class GraphSelection:
 
     def default_latency(self, data: VisibleData) -> GraphRow:
         """Return the latency graph of all nodes for `data`, whatever the user has chosen to see."""
-        keys = series_keys(data.periods)
-        firsts = (latency_graph(keys, rpc, statistics[0]) for rpc, statistics in self.latencies.items())
-        graph = GraphRow(next(firsts, self.graphs[self.latency].definition))
+        if self.latencies:
+            first_rpc = next(iter(self.latencies))
+            definition = latency_graph(series_keys(data.periods), first_rpc, self.latencies[first_rpc][0])
+        else:
+            definition = self.graphs[self.latency].definition
+
+        graph = GraphRow(definition)
         graph.update(data._replace(node=None))
         return graph
 
@@ -179,14 +190,17 @@ class GraphSelection:
             cluster: The name under which its thresholds are stored.
         """
         self._cluster = cluster
-        found = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
-        self.latencies, choice = latency_choices(keys, state), self._choice
-        self.rpc = choice.rpc if choice.rpc in self.latencies else next(iter(self.latencies), "")
+        self.latencies = latency_choices(keys, state)
+        first_rpc = next(iter(self.latencies), "")
+        self.rpc = self._choice.rpc if self._choice.rpc in self.latencies else first_rpc
         self.statistic = self._statistic_of(self.rpc)
-        found[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
+
+        source_graphs = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
+        source_graphs[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
         # A source that measures the disks of the members does not measure the RPCs between them.
-        self.latency = WAL_FSYNC if WAL_FSYNC in found and not self.latencies else LATENCY
-        definitions = self._standard_definitions | found
+        self.latency = WAL_FSYNC if WAL_FSYNC in source_graphs and not self.latencies else LATENCY
+
+        definitions = self._standard_definitions | source_graphs
         self.graphs = {key: self.graphs.get(key) or GraphRow(definition) for key, definition in definitions.items()}
         for key, definition in definitions.items():
             self.graphs[key].definition = self._customized(definition)
@@ -209,4 +223,8 @@ def _is_latency(key: str) -> bool:
 
 
 def _with_entry(entries: Mapping[str, object], key: str, value: object) -> dict[str, object]:
-    return {name: kept for name, kept in {**entries, key: value}.items() if kept is not None}
+    """Return a copy of `entries` in which `key` has `value`. None removes the key."""
+    new_entries = {**entries, key: value}
+    if value is None:
+        del new_entries[key]
+    return new_entries

@@ -2,10 +2,7 @@
 
 from collections.abc import Sequence
 
-from PySide6.QtCore import (
-    QObject,
-    Signal,
-)
+from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.graphs.graph import GraphRow
@@ -40,7 +37,8 @@ class ShownGraphs(QObject):
         """The keys of the graphs that the user selected, from top to bottom."""
         if not self._view.has_graphs:
             return []
-        return self._selection.shown(3 if self._canvas.window().width() >= WIDE_PX else 2)
+        is_wide = self._canvas.window().width() >= WIDE_PX
+        return self._selection.shown(default_count=3 if is_wide else 2)
 
     @property
     def wanted(self) -> list[GraphRow]:
@@ -55,10 +53,13 @@ class ShownGraphs(QObject):
         just added. A limit of 1 keeps only the first graph. If the enlarged graph is among the kept graphs, it is
         returned alone.
         """
-        wanted = self.wanted
-        most = self.limit
-        fitting = [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]
-        return [graph for graph in fitting if graph.definition.key == self._view.viewpoint.enlarged] or fitting
+        all_graphs = self.wanted
+        graphs = all_graphs[: self.limit]
+        if 1 < self.limit < len(all_graphs):
+            graphs[-1] = all_graphs[-1]
+
+        enlarged_graphs = [graph for graph in graphs if graph.definition.key == self._view.viewpoint.enlarged]
+        return enlarged_graphs or graphs
 
     def has(self, key: str) -> bool:
         """Return whether the graph `key`, from `GraphSelection.titles`, is selected, even if it does not fit."""
@@ -66,14 +67,18 @@ class ShownGraphs(QObject):
 
     def toggle(self, key: str) -> None:
         """Add the graph `key`, such as "lag", at the bottom. If it is selected, remove it unless it is the only one."""
-        keys = [other for other in self.keys if other != key] if self.has(key) else [*self.keys, key]
+        keys = self.keys
+        if key in keys:
+            keys.remove(key)
+        else:
+            keys.append(key)
         if keys and self._view.has_graphs:
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Select and store the graphs with these keys, from top to bottom, and emit `changed`. None stays enlarged."""
+        """Select and store these graphs, from top to bottom, and emit `changed`. No graph stays enlarged."""
         self._selection.show(keys)
         self._view.navigator.enlarge(None)
-        for removed in self._view.viewpoint.isolated.keys() - set(keys):
-            self._view.navigator.isolate(removed, None)
+        for removed_key in self._view.viewpoint.isolated.keys() - set(keys):
+            self._view.navigator.isolate(removed_key, None)
         self.changed.emit()

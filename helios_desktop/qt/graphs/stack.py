@@ -30,14 +30,19 @@ class GraphStack(pg.GraphicsLayoutWidget):
 
     def __init__(self, parent: QWidget | None) -> None:
         super().__init__(parent)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        pg.setConfigOption("mouseRateLimit", 0)  # it would drop the last move
+        # WORKAROUND(pyqtgraph 0.14): the rate limit drops the last mouse move. Remove it when that move is delivered.
+        pg.setConfigOption("mouseRateLimit", 0)
+
         self.setBackgroundBrush(Qt.BrushStyle.NoBrush)
         self.setStyleSheet("GraphStack { background: transparent }")
         self.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.NoContextMenu)
-        # Items invalidate themselves while they are painted, which would paint each frame four times.
+
+        # WORKAROUND(pyqtgraph 0.14): items invalidate themselves while they are painted, which would paint each frame
+        # four times. Remove it when they no longer do.
         self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
         self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
+
         self.box: Any = TimeBox()
         self.scene().addItem(self.box)
         self.axis = DateAxis(self.box)
@@ -54,19 +59,23 @@ class GraphStack(pg.GraphicsLayoutWidget):
             others_px: The height of each plot after the first. The first plot gets the rest.
         """
         while len(self.plots) < count:
-            self.plots.append(Plot())
-            self.ci.addItem(self.plots[-1].item, len(self.plots), 0)
+            plot = Plot()
+            self.plots.append(plot)
+            self.ci.addItem(plot.item, row=len(self.plots), col=0)
+
         self.ci.setSpacing(scaled(TITLE_PX))
         self.ci.setContentsMargins(0, lanes_px + scaled(TITLE_PX), 0, AXIS_PX)
         for number, plot in enumerate(self.plots):
             plot.item.setVisible(number < count)
             plot.left.setWidth(gutter)
-            if number:
+            if number > 0:
                 plot.item.setFixedHeight(others_px)
+
         self.resize(size)
         self.show()  # a hidden view does not resize its scene
         self.box.setGeometry(gutter, 0, size.width() - gutter, size.height() - AXIS_PX)
         for item in (self.ci, *(plot.item for plot in self.plots)):
+            # WORKAROUND(pyqtgraph 0.14): an attribute hides the method `layout`. Remove it when `item.layout()` works.
             QGraphicsWidget.layout(item).activate()
         return [plot.area for plot in self.plots[:count]]
 
@@ -80,11 +89,14 @@ class GraphStack(pg.GraphicsLayoutWidget):
             now_ns: The time from which relative labels count back.
         """
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
-        self.axis.draw(QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX), style, now_ns)
+        axis_area = QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX)
+        self.axis.draw(axis_area, style, now_ns)
         for plot, placed in zip(self.plots, graphs, strict=False):
             plot.draw(placed)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Pass on only the left button. A context menu takes the release, which pyqtgraph would wait for."""
+        """Pass on only the left button."""
+        # WORKAROUND(pyqtgraph 0.14): the scene would wait for the release of the right button, which a context menu
+        # takes. Remove it when pyqtgraph copes with a missing release.
         if event.button() is Qt.MouseButton.LeftButton:
             super().mousePressEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

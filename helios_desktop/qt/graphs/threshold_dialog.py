@@ -22,11 +22,13 @@ class ThresholdDialog(ModalDialog):
     def __init__(self, graph: GraphDefinition, parent: QWidget) -> None:
         super().__init__("Threshold", parent, NARROW)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+
         self.value = NumberField()
         self.value.setDecimals(3)
         self.value.setMaximum(MAX_THRESHOLD)
         self.value.setValue(graph.threshold if math.isfinite(graph.threshold) else 0)
         self.value.selectAll()
+
         form = make_form()
         unit = graph.quantity.unit
         add_row(form, f"Value ({unit})" if unit else "Value", self.value)
@@ -34,6 +36,7 @@ class ThresholdDialog(ModalDialog):
         self.body.addWidget(
             make_note("Higher values are amber in this graph of this cluster. Health and alerts do not change.")
         )
+
         self.remove = make_button("Remove", self._remove)
         self.remove.setEnabled(graph.is_own_threshold)
         self.add_buttons(self.remove, make_button("Cancel", self.reject), make_button("Set", self.accept))

@@ -31,7 +31,7 @@ class TimeBox(pg.ViewBox):
     def __init__(self) -> None:
         super().__init__(enableMenu=False, defaultPadding=0, invertY=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setZValue(1)
-        self._lines: list[Any] = [pg.InfiniteLine() for _name in ("pointer", "pin")]
+        self._lines: list[Any] = [pg.InfiniteLine(), pg.InfiniteLine()]  # for the pointer and the selected time
         self._selection: Any = pg.LinearRegionItem(movable=False, pen=pg.mkPen(None))
         self._selection.setOpacity(0.2)
         for item in (self._selection, *self._lines):
@@ -60,6 +60,10 @@ class TimeBox(pg.ViewBox):
         point = self.mapSceneToView(at)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         return round(point.x() * NS), math.floor(point.y())
 
+    def _seconds_at(self, at: QPointF) -> float:
+        at_ns, _lane = self.place(at)
+        return at_ns / NS
+
     def mouseClickEvent(self, event: Any) -> None:
         """Report a click or a double click."""
         event.accept()
@@ -72,16 +76,21 @@ class TimeBox(pg.ViewBox):
         """Select a time range. A drag on the time `axis` moves it."""
         event.accept()
         start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        places = event.buttonDownScenePos(), event.lastScenePos(), event.scenePos()
-        pressed_s, last_s, at_s = (self.place(at)[0] / NS for at in places)
+        press = event.buttonDownScenePos()
+        pointer = event.scenePos()
+        pressed_s = self._seconds_at(press)
+        at_s = self._seconds_at(pointer)
         self._selection.setRegion((pressed_s, min(max(start_s, at_s), end_s)))
         self._selection.setVisible(axis is None and not event.isFinish())
+
         if axis is not None:
+            last_s = self._seconds_at(event.lastScenePos())
             self.selected.emit(start_s + last_s - at_s, end_s + last_s - at_s)
-        elif event.isFinish() and abs(places[2].x() - places[0].x()) < QApplication.startDragDistance():
-            self.clicked.emit(places[0])
         elif event.isFinish():
-            self.selected.emit(*self._selection.getRegion())
+            if abs(pointer.x() - press.x()) < QApplication.startDragDistance():
+                self.clicked.emit(press)
+            else:
+                self.selected.emit(*self._selection.getRegion())
 
     def wheelEvent(self, event: Any, axis: int | None = None) -> None:
         """Zoom around the pointer; move with a horizontal wheel."""
@@ -91,7 +100,7 @@ class TimeBox(pg.ViewBox):
             shift_s = -steps * (end_s - start_s) / 10
             self.selected.emit(start_s + shift_s, end_s + shift_s)
         elif steps:
-            at_s = self.place(event.scenePos())[0] / NS
+            at_s = self._seconds_at(event.scenePos())
             factor = 0.8**steps
             self.selected.emit(at_s - (at_s - start_s) * factor, at_s + (end_s - at_s) * factor)
         event.accept()

@@ -2,16 +2,12 @@
 
 from typing import NamedTuple
 
-from PySide6.QtCore import (
-    QRectF,
-)
+from PySide6.QtCore import QRectF
 from PySide6.QtGui import QColor, QPainter
 
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import count_days, point_text
-from helios_desktop.qt.graphs.placed_graph import (
-    GAP_PX,
-)
+from helios_desktop.qt.graphs.placed_graph import GAP_PX
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import draw_text, measure_text
 from helios_protocol.timestamps import EpochNs
@@ -36,7 +32,8 @@ class TimeFlag(NamedTuple):
         """Draw the label on the canvas. `px` is the font size, as for `ui_font`."""
         centre = self.place.center()
         painter.fillRect(self.place, self.fill)
-        draw_text(painter, centre.x() - measure_text(self.text, px) / 2, centre.y(), self.text, self.colour, px)
+        left = centre.x() - measure_text(self.text, px) / 2
+        draw_text(painter, left, centre.y(), self.text, self.colour, px)
 
 
 def time_flags(
@@ -59,16 +56,20 @@ def time_flags(
 
     def add(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> None:
         width = measure_text(text, px) + padding
-        left = axis.right() - max(width, scale.width_px - max(0.0, scale.clip(at_ns) - width / 2))
+        # The label is centred on its time, but does not reach beyond the ends of the axis.
+        offset = max(0.0, scale.clip(at_ns) - width / 2)
+        left = axis.right() - max(width, scale.width_px - offset)
         place = QRectF(left, axis.top() + 1, width, axis.height() - 2)
-        flags[:] = [*(flag for flag in flags if not flag.place.intersects(place)), TimeFlag(place, text, fill, colour)]
+
+        flags[:] = [flag for flag in flags if not flag.place.intersects(place)]
+        flags.append(TimeFlag(place, text, fill, colour))
 
     def text_of(at_ns: int) -> str:
         days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
         return point_text(at_ns, view.times, with_day=days > 1)
 
     if is_following:
-        add(scale.until_ns, "now", theme.background, theme.text, 0)
+        add(scale.until_ns, "now", theme.background, theme.text, padding=0)
     selected_ns = view.navigator.selected_ns
     if selected_ns and scale.since_ns <= selected_ns <= scale.until_ns:
         add(selected_ns, text_of(selected_ns), theme.accent_fill, theme.on_accent)

@@ -33,12 +33,13 @@ from helios_protocol.timestamps import NS, EpochNs
 EVERYTHING: Final = 0
 LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, EVERYTHING)
 DEFAULT_LENGTH_S: Final = 600
+_LENGTH_TEXTS: Final = {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}
 _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
 """A new cluster is shown in the first range that has room for all its data. There are few, because each is a jump."""
 _GROWTH_S: Final = 300
 """The range of `EVERYTHING` grows in these steps."""
 _MARGIN_PX: Final = 4
-"""Before the first data, which the edge of the graph would hide."""
+"""The room before the first data, which the edge of the graph would otherwise hide."""
 _SETTING: Final = "range"
 
 
@@ -61,16 +62,19 @@ class VisibleRange(QObject):
         self._view = view
         self._settings = settings
         self._first_s = first_s
+
         length_s = settings.value(_SETTING, DEFAULT_LENGTH_S, int)
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
         self._is_chosen = False
         self._opens_whole = True
         self._data_s = 0.0
+
         view.source_changed.connect(self._open_whole)
         view.navigator.present_requested.connect(self._open_whole)
 
     def _open_whole(self) -> None:
-        was_whole, self._opens_whole = self._opens_whole, True
+        was_whole = self._opens_whole
+        self._opens_whole = True
         if self.recorded is not None and not was_whole:
             self.length_changed.emit()
 
@@ -88,8 +92,10 @@ class VisibleRange(QObject):
     @property
     def limits(self) -> SpanS:
         """The earliest start and the latest end of any range. Live, they allow all data, and all of `LENGTHS_S`."""
+        if self.recorded is not None:
+            return self.recorded
         end_s = self._view.end_ns // NS + 1
-        return self.recorded or (min(self._first_s(), end_s - max(LENGTHS_S)), end_s)
+        return min(self._first_s(), end_s - max(LENGTHS_S)), end_s
 
     @property
     def shown_length_s(self) -> int:
@@ -98,11 +104,15 @@ class VisibleRange(QObject):
         The length can be shorter for a live cluster with little data. It is `EVERYTHING` for a replay that fits into
         `length_s`, and for a file until the user chooses a length.
         """
-        if self.recorded is None:
-            room_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
-            return self.length_s if self._is_chosen else min(self.length_s, room_s)
-        is_short = self.recorded[1] - self.recorded[0] <= self.length_s
-        return EVERYTHING if is_short or self._opens_whole else self.length_s
+        if self.recorded is not None:
+            first_s, last_s = self.recorded
+            is_short = last_s - first_s <= self.length_s
+            return EVERYTHING if is_short or self._opens_whole else self.length_s
+
+        if self._is_chosen:
+            return self.length_s
+        room_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
+        return min(self.length_s, room_s)
 
     @property
     def is_whole(self) -> bool:
@@ -112,7 +122,9 @@ class VisibleRange(QObject):
     @property
     def chosen_length_s(self) -> int | None:
         """The length that the user has chosen; None for the default, and for `EVERYTHING`."""
-        return (self.shown_length_s or None) if self._is_chosen else None
+        if not self._is_chosen or self.shown_length_s == EVERYTHING:
+            return None
+        return self.shown_length_s
 
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds, or `EVERYTHING`, and store the length for the next start."""
@@ -147,16 +159,22 @@ class VisibleRange(QObject):
         """
         if self.selected is not None:
             return self.selected
+
         end_s = now_ns / NS
         length_s = self.shown_length_s
         if length_s != EVERYTHING:
             step_s = length_s / columns
             end_s = math.ceil(end_s / step_s) * step_s
             return end_s - length_s, end_s
+
         if self.recorded is not None:
-            return self.recorded[0], max(self.recorded[1], self.recorded[0] + MIN_RANGE_S)
+            first_s, last_s = self.recorded
+            return first_s, max(last_s, first_s + MIN_RANGE_S)
+
         needed_s = max(0, self._data_s) * (1 + _MARGIN_PX / columns) + 1
-        return math.ceil(end_s) - math.ceil(needed_s / _GROWTH_S) * _GROWTH_S, math.ceil(end_s)
+        length_s = math.ceil(needed_s / _GROWTH_S) * _GROWTH_S
+        end_s = math.ceil(end_s)
+        return end_s - length_s, end_s
 
     def text(self, times: TimeStyle, present_ns: EpochNs) -> str:
         """Return the range as `5 min`, `03:12:00 – 03:14:30` or `28 Dec 22:00 – 29 Dec 06:00`.
@@ -167,6 +185,7 @@ class VisibleRange(QObject):
         """
         if self.selected is None:
             return length_text(self.shown_length_s)
+
         start_ns, end_ns = (round(at_s * NS) for at_s in self.selected)
         has_day = count_days(times, start_ns, end_ns, present_ns) > 1
         step_s = 60 if has_day and end_ns - start_ns >= 3_600 * NS else 1
@@ -177,7 +196,7 @@ class VisibleRange(QObject):
 
 def length_text(length_s: int) -> str:
     """Format the length of a time range, such as `5 min` for 300. `EVERYTHING` (0) returns `Everything`."""
-    return {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}.get(length_s) or age_text(length_s * NS)
+    return _LENGTH_TEXTS.get(length_s) or age_text(length_s * NS)
 
 
 def range_after_key(key: int, view: SpanS) -> SpanS | None:
@@ -193,9 +212,10 @@ def range_after_key(key: int, view: SpanS) -> SpanS | None:
     start_s, end_s = view
     length_s = end_s - start_s
     match key:
-        case Qt.Key.Key_Left | Qt.Key.Key_Right:
-            shift_s = length_s / 10 * (1 if key == Qt.Key.Key_Right else -1)
-            return start_s + shift_s, end_s + shift_s
+        case Qt.Key.Key_Left:
+            return start_s - length_s / 10, end_s - length_s / 10
+        case Qt.Key.Key_Right:
+            return start_s + length_s / 10, end_s + length_s / 10
         case Qt.Key.Key_Plus | Qt.Key.Key_Equal:
             return start_s + length_s / 8, end_s - length_s / 8
         case Qt.Key.Key_Minus:
@@ -217,13 +237,15 @@ class RangeMenu(QMenu):
         super().__init__(button)
         self._button = button
         self._range = time_range
+
         for length_s in LENGTHS_S:
             action = self.addAction(length_text(length_s), partial(time_range.follow, length_s))
             action.setCheckable(True)
             action.setData(length_s)
         self.addSeparator()
         self.addAction("From … to …", ask)
-        self.aboutToShow.connect(self._check)
+
+        self.aboutToShow.connect(self._check_current_length)
         button.clicked.connect(self._open)
 
     def show_range(self, times: TimeStyle, present_ns: EpochNs) -> None:
@@ -238,7 +260,7 @@ class RangeMenu(QMenu):
             self._button.show_parts(text, "")
             self._button.setAccessibleName(f"Time range: {text}")
 
-    def _check(self) -> None:
+    def _check_current_length(self) -> None:
         for action in self.actions():
             is_current = self._range.selected is None and action.data() == self._range.shown_length_s
             action.setChecked(action.isCheckable() and is_current)
@@ -262,15 +284,18 @@ class RangeDialog(ModalDialog):
         super().__init__("Time range", parent, NARROW)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range = time_range
-        self._known = known
+        self._data_range_s = known
         self._times = clock_style(times)
-        ends_ns = [round(at_s * NS) for at_s in view]
-        self.start, self.end = (QLineEdit(date_time_text(at_ns, self._times)) for at_ns in ends_ns)
+
+        start_ns, end_ns = (round(at_s * NS) for at_s in view)
+        self.start = QLineEdit(date_time_text(start_ns, self._times))
+        self.end = QLineEdit(date_time_text(end_ns, self._times))
         self.problem = make_note(kind="problem")
         self.problem.hide()
+
         form = make_form()
-        add_row(form, f"From ({zone_label(self._times, ends_ns[0])})", self.start)
-        add_row(form, f"To ({zone_label(self._times, ends_ns[1])})", self.end)
+        add_row(form, f"From ({zone_label(self._times, start_ns)})", self.start)
+        add_row(form, f"To ({zone_label(self._times, end_ns)})", self.end)
         self.body.addLayout(form)
         self.body.addWidget(self.problem)
         self.add_buttons(make_button("Cancel", self.reject), make_button("Show", self.accept))
@@ -278,20 +303,23 @@ class RangeDialog(ModalDialog):
     def accept(self) -> None:
         """Apply the entered range to the graphs and close the dialog; if it is invalid, show why and stay open."""
         try:
-            start_ns, end_ns = self._parse(self.start.text()), self._parse(self.end.text())
+            start_ns = self._parse(self.start.text())
+            end_ns = self._parse(self.end.text())
         except InstantError as error:
             self._show_problem(str(error))
             return
         if start_ns >= end_ns:
             self._show_problem("The end must be after the start.")
             return
+
         first_s, last_s = self._range.limits
         start_s = max(first_s, start_ns / NS)
         end_s = min(last_s, end_ns / NS)
         if start_s >= end_s:
-            first, last = (date_time_text(round(at_s * NS), self._times) for at_s in self._known)
+            first, last = (date_time_text(round(at_s * NS), self._times) for at_s in self._data_range_s)
             self._show_problem(f"There is no data in this range. Choose a time from {first} to {last}.")
             return
+
         self._range.select(start_s, end_s)
         super().accept()
 
@@ -302,15 +330,17 @@ class RangeDialog(ModalDialog):
 
     def _parse(self, text: str) -> int:
         text = text.strip()
-        first_ns, last_ns = (round(at_s * NS) for at_s in self._known)
+        zone = zone_of(self._times)
         lacks_offset = False
         if " " in text:
             # A date and a time are in the window's zone, with the UTC offset of that date.
             with suppress(ValueError, OverflowError, OSError):  # `parse_instant` reports what is wrong
-                typed, zone = datetime.fromisoformat(text), zone_of(self._times)
-                text = typed.replace(tzinfo=typed.tzinfo or zone).astimezone(zone).isoformat()
-                lacks_offset = typed.tzinfo is None
-        at_ns = resolve(parse_instant(text), first_ns, last_ns, zone_of(self._times))
+                moment = datetime.fromisoformat(text)
+                text = moment.replace(tzinfo=moment.tzinfo or zone).astimezone(zone).isoformat()
+                lacks_offset = moment.tzinfo is None
+
+        first_ns, last_ns = (round(at_s * NS) for at_s in self._data_range_s)
+        at_ns = resolve(parse_instant(text), first_ns, last_ns, zone)
         if lacks_offset and repeated_offset(at_ns, self._times):
             raise InstantError(
                 "This time occurs twice, because the clocks go back. "

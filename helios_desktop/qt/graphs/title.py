@@ -25,12 +25,15 @@ class GraphMenu(QComboBox):
     def show_choices(self, texts: Sequence[str], current: str) -> None:
         """Offer `texts`, and select `current`. Without texts, the menu is hidden. An open list is not changed."""
         self.setVisible(bool(texts))
-        if not self.view().isVisible():
-            if list(texts) != [self.itemText(at) for at in range(self.count())]:
-                self.clear()
-                self.addItems(texts)
-                self.view().setMinimumWidth(self.view().sizeHintForColumn(0) + self.fontMetrics().height())
-            self.setCurrentText(current)
+        popup = self.view()
+        if popup.isVisible():
+            return
+
+        if list(texts) != [self.itemText(index) for index in range(self.count())]:
+            self.clear()
+            self.addItems(texts)
+            popup.setMinimumWidth(popup.sizeHintForColumn(0) + self.fontMetrics().height())
+        self.setCurrentText(current)
 
 
 class GraphTitle(QWidget):
@@ -49,12 +52,14 @@ class GraphTitle(QWidget):
         super().__init__(parent)
         self._view = view
         self._topics: list[Topic] = []
+
         self._name = make_label(kind="heading")
         self._value = make_label()
         self.caption = ElidedLabel("faint")
         self.turn_on = QPushButton("Turn on")
         self.turn_on.setProperty("kind", "graph")
         self.turn_on.clicked.connect(lambda: view.subscribe(self._topics))
+
         row = hbox(self._name, *menus, self.turn_on, self._value, self.caption, grows=self.caption)
         row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(row)
@@ -68,12 +73,23 @@ class GraphTitle(QWidget):
         has_reading = reading.is_old or not is_latency
         show_text(self._name, "Latency" if is_latency else definition.title)
         show_tip(self._name, definition.explanation)
+
         show_text(self._value, f"{reading.value} {reading.extreme}".strip() if has_reading else "")
-        kinds = {"problem": reading.is_critical, "faint": reading.is_old, "warning": reading.is_high}
-        show_kind(self._value, next((kind for kind, is_true in kinds.items() if is_true), ""))
+        if reading.is_critical:
+            kind = "problem"
+        elif reading.is_old:
+            kind = "faint"
+        elif reading.is_high:
+            kind = "warning"
+        else:
+            kind = ""
+        show_kind(self._value, kind)
         self._value.setVisible(bool(self._value.text()))
-        words = reading.detail if has_reading else "", *self._remarks(graph)
-        self.caption.show_line(self._view.names.shorten("  ·  ".join(filter(None, words))))
+
+        detail = reading.detail if has_reading else ""
+        caption = "  ·  ".join(filter(None, (detail, *self._remarks(graph))))
+        self.caption.show_line(self._view.names.shorten(caption))
+
         self.turn_on.setVisible(graph.is_off and self._view.is_present)
         if definition.topic is not None:
             self._topics = [definition.topic]
@@ -90,7 +106,10 @@ class GraphTitle(QWidget):
                 yield f"You turned off {name} at {since}."
             else:
                 yield f"{name} was turned off from {since} to {time_text(gap.until_ns, style)}."
+
         if graph.lines:
             yield definition.caption
-            yield "log scale" if graph.axis.is_log else ""
-            yield definition.threshold_text if definition.threshold <= graph.axis.top else ""
+            if graph.axis.is_log:
+                yield "log scale"
+            if definition.threshold <= graph.axis.top:
+                yield definition.threshold_text
