@@ -28,7 +28,8 @@ from helios_protocol.topics import Topic
 TURNED_OFF: Final = "Turned off"
 SEPARATOR: Final = "  ·  "
 _UPTIME_VALID_NS: Final = 35 * NS
-"""Three periods of the slowest source that is polled for uptimes."""
+"""An uptime is valid for three periods of the slowest source that is polled for it."""
+_PAST_SYMBOLS: Final = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}
 
 
 class CardValue(NamedTuple):
@@ -86,8 +87,9 @@ class Card(NamedTuple):
     @property
     def text(self) -> str:
         """The whole card in one line, with the full name."""
+        title = f"{self.node}: {self.state} {self.note}".strip()
         values = (f"{value.label} {value.text}" for value in self.values)
-        return ", ".join(filter(None, (f"{self.node}: {self.state} {self.note}".strip(), self.cause, *values)))
+        return ", ".join(_parts(title, self.cause, *values))
 
     @property
     def brief(self) -> str:
@@ -105,17 +107,20 @@ def cards_of(state: ClusterState, health: ClusterHealth, now_ns: EpochNs, times:
         now_ns: The time up to which ages are counted.
         times: The time format.
     """
-    members = [health.members.get(name) or MemberHealth(name) for name in sorted_names(state.nodes)]
-    cards = [_with_finding(_card(member, state, health, now_ns, times), member, health) for member in members]
-    cards = [_with_error(card, state, now_ns) for card in cards]
     names = short_names(state.members)
-    return [
-        card._replace(
-            cause_parts=tuple(map(names.shorten, card.cause_parts)),
-            reported=_reported_text(state.nodes[card.node], times),
-        )
-        for card in cards
-    ]
+    cards = []
+    for name in sorted_names(state.nodes):
+        member = health.members.get(name) or MemberHealth(name)
+        if member.is_lost:
+            card = _lost_card(member, state, health, now_ns, times)
+        else:
+            card = _card(member, state, health, now_ns, times)
+            card = _with_finding(card, member, health)
+        card = _with_error(card, state, now_ns)
+
+        cause_parts = tuple(map(names.shorten, card.cause_parts))
+        cards.append(card._replace(cause_parts=cause_parts, reported=_reported_text(state.nodes[card.node], times)))
+    return cards
 
 
 def _reported_text(node: NodeState, times: TimeStyle) -> str:
@@ -130,7 +135,8 @@ def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
         if span.role is None:
             break
         if span.reachability in LOST:
-            return Role.UNKNOWN, f"was {'not responding' if _was_silent(member, state) else span.reachability.value}"
+            loss = "not responding" if _was_silent(member, state) else span.reachability.value
+            return Role.UNKNOWN, f"was {loss}"
         if span.role is not Role.UNKNOWN:
             return span.role, f"was {span.role.value}"
     return Role.UNKNOWN, "Unknown"
@@ -138,7 +144,7 @@ def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
 
 def _was_silent(member: MemberHealth, state: ClusterState) -> bool:
     spans = (span for incident in state.open_incidents for span in incident.spans)
-    return any(span.is_lasting and (span.cause, span.node) == ("silent", member.id) for span in spans)
+    return any(span.is_lasting and span.cause == "silent" and span.node == member.id for span in spans)
 
 
 def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
@@ -154,52 +160,56 @@ def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:
     """Return the card with what is wrong with a member that is not lost."""
-    if member.is_lost or not member.label:
+    if not member.label:
         return card
-    found = next(
-        (finding for finding in health.findings if member.id in finding.nodes and finding.label == member.label), None
-    )
-    has_problem = found is None or found.level is not Health.HEALTHY
-    return card._replace(cause_parts=_parts(member.label, found.detail if found else ""), has_problem=has_problem)
+    for finding in health.findings:
+        if member.id in finding.nodes and finding.label == member.label:
+            has_problem = finding.level is not Health.HEALTHY
+            return card._replace(cause_parts=_parts(member.label, finding.detail), has_problem=has_problem)
+    return card._replace(cause_parts=(member.label,), has_problem=True)
+
+
+def _lost_card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
+    title = member.lost_text
+    if member.silence and state.leaderships and state.leaderships[-1].leader == member.id:
+        title += ", leader" if health.leader == member.id else ", was leader"
+
+    label = "" if member.label == member.lost_text else member.label[:1].lower() + member.label[1:]
+    cause = f"{label} {_since_text(member.took_part_ns, now_ns, times)}".strip()
+
+    node = state.nodes[member.id]
+    values: tuple[CardValue, ...] = ()
+    if node.term is not None:
+        values = tuple(value for value in _values(node, state, member.role, now_ns, is_past=True) if not value.is_off)
+    return Card(node.id, "cross", title, values=values, cause_parts=_parts(cause), is_lost=True)
 
 
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
+    """Return the card of a member that is not lost."""
     node = state.nodes[member.id]
-    role = member.role
-    if member.is_lost:
-        word = member.lost_text
-        cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
-        if member.silence and any(span.leader == member.id for span in state.leaderships[-1:]):
-            word += ", leader" if health.leader == member.id else ", was leader"
-        since = f"{cause} {_since_text(member.took_part_ns, now_ns, times)}".strip()
-        last = _values(node, state, role, now_ns, is_past=True)
-        known = tuple(value for value in last if not value.is_off) if node.term is not None else ()
-        return Card(node.id, "cross", word, values=known, cause_parts=_parts(since), is_lost=True)
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN and not member.other_role
-    role, was = _last_known(member, state) if is_past else (role, "")
-    values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
-    parts: tuple[str, ...] = ()
-    if node.lag is None and state.reports_replication and node.id not in observers_by_node(state.observers.values()):
-        values = ()
-        parts = _parts("Not monitored", node.address)
-    age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
+
     if is_past:
-        symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Card(
-            node=node.id, symbol=symbol, state=was, note=age, values=values, cause_parts=parts, is_past=True, role=role
-        )
-    since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
-    word = state.role_word(member)
-    return Card(
-        node=node.id,
-        symbol=ROLE_SYMBOLS[role],
-        state=word,
-        note=f"last status {age}" if age else since,
-        values=values,
-        cause_parts=parts,
-        role=role,
-    )
+        role, title = _last_known(member, state)
+        symbol = _PAST_SYMBOLS.get(role, "question")
+    else:
+        role = member.role
+        title = state.role_word(member)
+        symbol = ROLE_SYMBOLS[role]
+
+    if is_old and node.reported_ns is not None:
+        age = age_text(now_ns - node.reported_ns)
+        note = f"{age} ago" if is_past else f"last status {age} ago"
+    elif member.role is Role.LEADER:
+        note = _since_text(health.leader_since_ns, now_ns, times)
+    else:
+        note = ""
+
+    card = Card(node.id, symbol, title, note, is_past=is_past, role=role)
+    if node.lag is None and state.reports_replication and node.id not in observers_by_node(state.observers.values()):
+        return card._replace(cause_parts=_parts("Not monitored", node.address))
+    return card._replace(values=tuple(_values(node, state, role, now_ns, is_past=is_past)))
 
 
 def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[CardValue]:
@@ -213,26 +223,30 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         if state.reports_replication:
             yield CardValue("Commit", count_text(node.commit_index), is_old)
             yield CardValue("Applied", count_text(node.last_applied), is_old)
-        if role is Role.LEADER and state.reports_replication:
-            status = observer.report.status
-            yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
-        elif state.reports_replication:
-            is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
-            brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
-            yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
+            if role is Role.LEADER:
+                status = observer.report.status
+                yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
+            else:
+                is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
+                brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
+                yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
+
     # A node that is partitioned still runs, and reports.
-    uptime = uptime_value(node, state, now_ns, is_old=is_old and (node.is_stale or is_state_old(state, now_ns)))
+    is_uptime_old = is_old and (node.is_stale or is_state_old(state, now_ns))
+    uptime = uptime_value(node, state, now_ns, is_old=is_uptime_old)
     if any(observer.capabilities.has_topics for observer in state.observers.values()):
         snapshot = CardValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
             yield value if off_since_ns(state, topic) is None else CardValue(value.label, TURNED_OFF, is_off=True)
         return
+
     # etcd reports no snapshots, and uptime and size only if it serves metrics.
     report = observer.report
     size = report.measurements[-1].size_bytes if report.measurements else None
     if size is not None and report.measured is not None:
         yield uptime
-        yield CardValue("Database", size_text(size), is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS)
+        is_size_old = is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS
+        yield CardValue("Database", size_text(size), is_size_old)
     elif report.status is not None and report.status.value.version:
         yield CardValue("Version", report.status.value.version, is_old)
 
@@ -247,34 +261,44 @@ def uptime_value(node: NodeState, state: ClusterState, now_ns: EpochNs, *, is_ol
         is_old: The node's reports are stale. It may be dead, so it has no uptime.
     """
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
-    reported = observer.report.uptime
     member = state.health.members.get(node.id) or MemberHealth(node.id)
-    # `node.uptime_ns` can still be from the report before, and would not fit `reported.at_ns`.
-    uptime_ns = None if reported is None or node.uptime_ns is None else reported.value.current_ns
-    if is_old or reported is None or uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
+    if is_old or member.is_stopped or is_reported_stopped(observer):
         return CardValue("Uptime", UNKNOWN)
+
+    report = observer.report.uptime
+    # `node.uptime_ns` can still be from the report before, and would not fit `report.at_ns`.
+    uptime_ns = None if report is None else report.value.current_ns
+    if report is None or uptime_ns is None or node.uptime_ns is None:
+        return CardValue("Uptime", UNKNOWN)
+
     # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
     is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes
-    if not is_pushed and now_ns - reported.at_ns > _UPTIME_VALID_NS:
+    elapsed_ns = max(0, now_ns - report.at_ns)
+    if not is_pushed and elapsed_ns > _UPTIME_VALID_NS:
         return CardValue("Uptime", rough_age_text(uptime_ns), is_old=True)
-    elapsed_ns = max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
-    return CardValue("Uptime", rough_age_text(uptime_ns + elapsed_ns))
+    return CardValue("Uptime", rough_age_text(uptime_ns + elapsed_ns))  # or it would lag behind “Healthy for 19 s”
 
 
 def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
     """Return the age of the last snapshot; its index if the time at which it was taken is unknown."""
-    known = observer.report.snapshot
-    if known is None:
+    report = observer.report.snapshot
+    if report is None:
         return UNKNOWN
-    snapshot = known.value
+    snapshot = report.value
     if snapshot.index is None:
         return "none yet"
-    age_ms = None if snapshot.statistics is None else snapshot.statistics.latest_snapshot_age_ms
-    # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
-    is_new = snapshot.size_bytes is not None or known.at_ns > (observer.freshness.steady_ns or known.at_ns)
-    if age_ms is None and not (is_new and snapshot.statistics is None and known.observation.kind is Kind.FRAME):
-        return f"index {count_text(snapshot.index)}"
-    return f"{rough_age_text(now_ns - known.at_ns + (age_ms or 0) * 1_000_000)} ago"
+
+    elapsed_ns = now_ns - report.at_ns
+    if snapshot.statistics is not None:
+        age_ms = snapshot.statistics.latest_snapshot_age_ms
+        if age_ms is not None:
+            return f"{rough_age_text(elapsed_ns + age_ms * 1_000_000)} ago"
+    elif report.observation.kind is Kind.FRAME:
+        # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
+        steady_ns = observer.freshness.steady_ns
+        if snapshot.size_bytes is not None or (steady_ns and report.at_ns > steady_ns):
+            return f"{rough_age_text(elapsed_ns)} ago"
+    return f"index {count_text(snapshot.index)}"
 
 
 def _parts(*parts: str) -> tuple[str, ...]:

@@ -65,7 +65,7 @@ _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
 _LOST: Final = "Lost the connection to"
-_WRONG: Final = (Health.DEGRADED, Health.CRITICAL)
+_BAD_LEVELS: Final = (Health.DEGRADED, Health.CRITICAL)
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 """The duration of these levels reads "Healthy for 5 m"."""
 
@@ -86,10 +86,12 @@ class Header(QFrame):
         self.headline = Headline("", "", "")
         self.summary: Headline | None = None
         """What happened in the recording; None until that is known."""
-        self._announced: object = None
-        self._announcement = self._now = ""
+        self._live_headline = ""
         self._level = Health.UNKNOWN
-        self.heading = Heading()
+        self._announced_state: object = None
+        self._announcement = ""
+
+        # The top bar
         self.cluster = ToolButton(kind="title", opens=True)
         self.alerts_elsewhere = 0
         """The number of open alerts of the clusters that are not shown. It is written beside the name."""
@@ -98,7 +100,6 @@ class Header(QFrame):
         """Shown for as long as certificates are not verified."""
         self.domain = ElidedLabel("faint")
         """The domain that the names of the members leave out. It only gets the room that is left."""
-        self._demo_buttons: tuple[ToolButton, ...] = ()
         self.time = make_label()
         """Shows the selected time."""
         self.live = ToolButton()
@@ -107,11 +108,16 @@ class Header(QFrame):
         self.pause = ToolButton()
         self.search = ToolButton("Search", "search")
         self.subscriptions = SubscriptionsButton(view)
+
+        # The row below it
+        self.heading = Heading()
         self.turn_on = ToolButton("Turn on", kind="filled")
         self.wait = make_label(kind="faint")
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
         self.sign_in = ToolButton("Sign in", kind="filled")
+        self._demo_buttons: tuple[ToolButton, ...] = ()
+
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
@@ -126,33 +132,38 @@ class Header(QFrame):
         """
         self._demo_buttons = other, main
         for button in self._demo_buttons:
-            self._lower.addWidget(button)
+            self._headline_layout.addWidget(button)
             button.hide()
         main.setFixedWidth(main.sizeHint().width() + PADDING)
 
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
 
+    # The headline
+
     def refresh(self) -> None:
         """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
         view = self._view
-        source = self._view.source
+        source = view.source
         if source is None:
             for button in self._demo_buttons:
                 button.hide()
             return
+
         health = view.health
         now_ns = source.now_ns()
         problem = self._problems.update(active_observers(source.state), now_ns)
         headline = headline_of(source.state, view.latest_health, problem, now_ns, view.times)
         if source.state.is_disconnected:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
-        self._now = headline.text
+        self._live_headline = headline.text
+
         show_dimmed(self.heading, is_dimmed=view.is_loading)
         if view.is_loading:
             self._show_bar()
             self._show_actions(ClusterHealth(level=self._level), None)
             return
+
         if (past := view.past) is not None:
             headline = Headline(view.names.shorten(health.headline), past.duration, view.names.shorten(health.detail))
             if past.incident is None and health.leader and view.warnings:
@@ -162,58 +173,74 @@ class Header(QFrame):
             health = ClusterHealth(headline=headline.text, detail=headline.sentence, is_partial=True)
         elif source.state.is_disconnected:
             health = ClusterHealth(headline=headline.text, detail=headline.sentence)
-        self._level = level = shown_level(view.state, health)
+
+        self._show_headline(headline, health)
+        self._show_bar()
+        self._show_actions(health, problem)
+
+    def _show_headline(self, headline: Headline, health: ClusterHealth) -> None:
+        view = self._view
+        level = shown_level(view.state, health)
+        self._level = level
         show_health(self, level)
-        is_plain = health.is_partial or view.missing
+
+        if health.is_partial or view.missing:
+            symbol = ""
+        elif level is Health.HEALTHY:
+            symbol = "disc"
+        else:
+            symbol = LEVEL_SYMBOLS[level]
         colour = view.theme.healthy if level is Health.HEALTHY else view.theme.band(level).emphasis
-        self.heading.display(
-            headline,
-            "" if is_plain else "disc" if level is Health.HEALTHY else LEVEL_SYMBOLS[level],
-            colour,
-            prefers_warning=health.level not in _WRONG and level is not Health.CRITICAL,
-        )
+        prefers_warning = health.level not in _BAD_LEVELS and level is not Health.CRITICAL
+        self.heading.display(headline, symbol, colour, prefers_warning=prefers_warning)
+
         if headline != self.headline:
             self.headline = headline
             self.setAccessibleName(headline.text)
             self.setAccessibleDescription(f"{headline.sentence} {headline.warning}".rstrip())
             show_tip(self, health.text)
             self._announce(health)
-        self._show_bar()
-        self._show_actions(health, problem)
 
     def _announce(self, health: ClusterHealth) -> None:
         """Announce a new state, but not the figures that change while it lasts."""
-        faults = [(finding.cause, finding.nodes) for finding in health.findings]
-        observers = self._view.state.observers.values() if health.level is Health.UNKNOWN else ()
-        logins = [observer.name for observer in observers if needs_sign_in(observer)]
-        state = (
-            (self._level, health.leader, faults, logins, bool(self.headline.warning))
-            if self._view.is_present
-            else self.headline.text
-        )
+        state: object
+        if self._view.is_present:
+            faults = [(finding.cause, finding.nodes) for finding in health.findings]
+            observers = self._view.state.observers.values() if health.level is Health.UNKNOWN else ()
+            logins = [observer.name for observer in observers if needs_sign_in(observer)]
+            state = self._level, health.leader, faults, logins, bool(self.headline.warning)
+        else:
+            state = self.headline.text
+
         text = f"{self.headline.text}. {self.headline.sentence} {self.headline.warning}".rstrip()
-        if state != self._announced and text != self._announcement:
-            self._announced = state
+        if state != self._announced_state and text != self._announcement:
+            self._announced_state = state
             self._announcement = text
             announce(self, text)
 
+    # The top bar and the buttons
+
     def _show_bar(self) -> None:
         view = self._view
-        source = self._view.source
+        source = view.source
         if source is None:
             return
-        show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
-        environment = label_of(source)
         is_wide = self.width() >= scaled(_WORDS_FROM_PX)
-        elsewhere = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
-        self.cluster.show_parts("  ·  ".join(filter(None, (source.config.name, elsewhere))))
-        warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
-        self.insecure.show_text(
-            warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
-        )
+
+        show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
+        alerts = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
+        self.cluster.show_parts("  ·  ".join(filter(None, (source.config.name, alerts))))
+
+        warning = ""
+        if source.config.skips_verify:
+            warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
+        self.insecure.show_text(warning, view.theme.warning, view.theme.background)
+
         self.domain.show_line(view.names.label if is_wide else "")
         self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
         self._show_present()
+
+        environment = label_of(source)
         band = view.theme.band(self._level)
         if not view.is_present:
             self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
@@ -223,80 +250,103 @@ class Header(QFrame):
             self.badge.show_text(environment, band.badge, band.text)
         else:
             self.badge.show_text(environment, None, band.muted)
+
         self.subscriptions.refresh()
         # The edge of a filled button is in line with the text of the others.
-        self._bar.setContentsMargins(0, 0, PADDING if is_wide and not self.subscriptions.isHidden() else 0, 0)
+        right_margin = PADDING if is_wide and not self.subscriptions.isHidden() else 0
+        self._bar.setContentsMargins(0, 0, right_margin, 0)
         self.search.show_parts("Search" if is_wide else "", "search")
 
-    @property
-    def _step(self) -> tuple[str, Callable[[], None]]:
-        """The text of the button `pause`, and what it does."""
+    def _pause_action(self) -> tuple[str, Callable[[], None]]:
+        """Return the current text of the button `pause`, and what it does."""
         view = self._view
-        navigator = self._view.navigator
+        navigator = view.navigator
         if navigator.selected is not None:
             return "Go live" if view.live else "Show all", navigator.go_back
         if view.viewpoint.zoom_s is not None:
             return "Reset zoom", navigator.go_back
-        return ("Pause", navigator.pause) if view.live else (view.wording.close, navigator.close)
+        if view.live:
+            return "Pause", navigator.pause
+        return view.wording.close, navigator.close
+
+    def _on_pause_clicked(self) -> None:
+        _text, run = self._pause_action()
+        run()
 
     def _show_time(self, *, is_wide: bool) -> None:
         view = self._view
-        at_ns = self._view.navigator.selected_ns
-        step = self._step[0]
+        at_ns = view.navigator.selected_ns
         zone = clock_style(view.times)
-        has_day = is_wide and at_ns is not None and count_days(zone, at_ns, view.present_ns) > 1
-        at = "" if at_ns is None else point_text(at_ns, zone, with_day=has_day)
-        show_text(self.time, f"as it was at {at}" if at and is_wide else at)
+        if at_ns is None:
+            text = ""
+        elif is_wide:
+            has_day = count_days(zone, at_ns, view.present_ns) > 1
+            text = f"as it was at {point_text(at_ns, zone, with_day=has_day)}"
+        else:
+            text = point_text(at_ns, zone, with_day=False)
+        show_text(self.time, text)
         show_tip(self.time, date_time_text(at_ns, zone, digits=3, with_zone=True) if at_ns else "")
-        self.time.setVisible(bool(at))
-        self.pause.show_parts(step, "pause" if step == "Pause" else "")
-        self.pause.setToolTip(
-            f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})" if step == "Pause" else ""
-        )
+        self.time.setVisible(at_ns is not None)
+
+        button_text, _run = self._pause_action()
+        if button_text == "Pause":
+            self.pause.show_parts(button_text, "pause")
+            self.pause.setToolTip(f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})")
+        else:
+            self.pause.show_parts(button_text, "")
+            self.pause.setToolTip("")
+
         show_kind(self._bar, "" if view.is_present else "past")
         show_kind(self.pause, "" if view.is_present else "primary")
 
     def _show_present(self) -> None:
         view = self._view
-        live = self._view.live
-        health = self._view.latest_health
+        live = view.live
+        health = view.latest_health
         if live is None:
             self.live.hide()
             return
+
         if view.is_present:
             connections = connection_summary(live.state, live.now_ns())
-            unread = live.state.not_understood_text
-            text = "  ·  ".join(filter(None, (connections.live_text or connections.text, unread)))
+            warning = live.state.not_understood_text
+            text = "  ·  ".join(filter(None, (connections.live_text or connections.text, warning)))
             show_health(self.live, Health.HEALTHY)
             self.live.show_parts(text, "dot" if connections.level is Health.HEALTHY else "dot_outline")
-            show_tip(self.live, f"{recording_text(live)}\n{unread}".strip())
+            show_tip(self.live, f"{recording_text(live)}\n{warning}".strip())
         else:
             level = shown_level(live.state, health)
-            show_health(self.live, level if level in _WRONG else Health.HEALTHY)
-            self.live.show_parts(f"Now: {self._now}", "")
-            show_tip(self.live, f"Now: {self._now}. {health.detail}")
+            show_health(self.live, level if level in _BAD_LEVELS else Health.HEALTHY)
+            self.live.show_parts(f"Now: {self._live_headline}", "")
+            show_tip(self.live, f"Now: {self._live_headline}. {health.detail}")
         self.live.show()
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
-        is_disconnected = self._view.latest.is_disconnected
-        has_failed = problem is not None and health.level is Health.UNKNOWN
-        is_lost = self._view.is_present and (is_disconnected or has_failed)
+        view = self._view
+        is_unknown = health.level is Health.UNKNOWN
+        is_disconnected = view.latest.is_disconnected
+        has_failed = problem is not None and is_unknown
+        is_lost = view.is_present and (is_disconnected or has_failed)
+        is_status_off = Topic.STATUS not in self.subscriptions.topics
+        is_unexplained = is_unknown and view.is_present and not (is_lost or is_status_off)
+
+        needs_login = False
+        countdown = ""
+        if is_lost and problem is not None:
+            needs_login = needs_sign_in(problem.observer)
+            countdown = problem.countdown(view.now_ns)
         self.reconnect.setText("Connect" if is_disconnected else "Reconnect now")
-        needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
-        is_wrong = health.level in _WRONG
-        wait = "" if problem is None or not is_lost else problem.countdown(self._view.now_ns)
-        show_text(self.wait, wait)
-        is_off = Topic.STATUS not in self.subscriptions.topics
-        is_unexplained = health.level is Health.UNKNOWN and self._view.is_present and not (is_lost or is_off)
-        for button, is_offered in (
-            (self.turn_on, is_off),
-            (self.wait, bool(wait)),
-            (self.why, (is_wrong or is_unexplained) and self._view.viewpoint.page != "why"),
-            (self.reconnect, is_lost and not needs_login),
-            (self.sign_in, needs_login),
-            *((button, self._view.demo is not None and self._view.is_present) for button in self._demo_buttons),
-        ):
-            button.setVisible(is_offered)
+        show_text(self.wait, countdown)
+
+        self.turn_on.setVisible(is_status_off)
+        self.wait.setVisible(bool(countdown))
+        self.why.setVisible((health.level in _BAD_LEVELS or is_unexplained) and view.viewpoint.page != "why")
+        self.reconnect.setVisible(is_lost and not needs_login)
+        self.sign_in.setVisible(needs_login)
+        for button in self._demo_buttons:
+            button.setVisible(view.demo is not None and view.is_present)
+
+    # Layout
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window."""
@@ -313,20 +363,23 @@ class Header(QFrame):
         controls = self.live, self.range, self.pause, self.search, self.subscriptions
         margins = MARGIN - PADDING, 0, MARGIN - PADDING, 0
         self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
-        below = QWidget()
+
+        headline_row = QWidget()
         actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
-        self._lower = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
-        below.setLayout(self._lower)
-        self.setLayout(vbox(self._bar, below))
+        self._headline_layout = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
+        headline_row.setLayout(self._headline_layout)
+
+        self.setLayout(vbox(self._bar, headline_row))
         self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
         for button in (self.cluster, self.live):
             button.allow_shrinking()
+
         show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
         for action in actions:
             action.hide()
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
-        self.pause.clicked.connect(lambda: self._step[1]())  # noqa: PLW0108 - the step changes
+        self.pause.clicked.connect(self._on_pause_clicked)
         self.setFixedHeight(measures_for(0).header)
 
 
@@ -352,14 +405,22 @@ def headline_of(
     if problem is not None and health.level is Health.UNKNOWN:
         text, sentence, since_ns = _about_connections(state, health, problem, now_ns)
     if health.level is Health.UNKNOWN and shown_level(state, health) is Health.CRITICAL:
-        text = f"No {state.noun} is responding" if text == health.headline else text
+        if text == health.headline:
+            text = f"No {state.noun} is responding"
         sentence = _at_last_report(state, times)
-    lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
-    if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
-        lasted = age_text(minutes * _MINUTE_NS)  # seconds would be movement without information
-    duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR and not text.startswith(_LOST) else lasted
     if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
         sentence += " Latency is not monitored."
+
+    if since_ns is None or now_ns - since_ns < NS:
+        duration = ""
+    elif health.level is Health.HEALTHY and now_ns - since_ns >= _MINUTE_NS:
+        minutes = (now_ns - since_ns) // _MINUTE_NS  # seconds would be movement without information
+        duration = age_text(minutes * _MINUTE_NS)
+    else:
+        duration = length_text(since_ns, now_ns)
+    if duration and health.level in _LEVELS_WITH_FOR and not text.startswith(_LOST):
+        duration = f"for {duration}"
+
     names = short_names(state.members)
     return Headline(names.shorten(text), duration, names.shorten(sentence), names.shorten(warning_text(state, now_ns)))
 
@@ -369,20 +430,28 @@ def _about_connections(
 ) -> tuple[str, str, EpochNs | None]:
     """Return both lines and the start of the timer, if the health is unknown and a connection has a problem."""
     observers = active_observers(state)
-    lost = {
+    lost_since_ns = {
         observer.node: observer.connection.lost_ns or now_ns
         for observer in observers
         if observer.node and observer.connection.failure in NO_ANSWER
     }
-    who = f"all {state.noun}s" if 1 < len(lost) >= len(state.members) else members_text(sorted_names(lost))
+    lost_nodes = sorted_names(lost_since_ns)
+    if len(lost_nodes) > 1 and len(lost_nodes) >= len(state.members):
+        lost_text = f"{_LOST} all {state.noun}s"
+    else:
+        lost_text = f"{_LOST} {members_text(lost_nodes)}"
+
     if not any(observer.connection.phase in RECEIVING for observer in observers):
-        # Until it has worked once, the user is still setting it up.
-        rest = ClusterHealth().writes_text if state.members else problem.next_step
+        # Until the connection has worked once, the user is still setting it up.
+        second_sentence = ClusterHealth().writes_text if state.members else problem.next_step
         since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
-        text = f"{_LOST} {who}" if problem.observer.node in lost else "Not connected"
-        return text, f"{problem.summary} {rest}", since_ns
-    if problem.observer.node in lost and now_ns - max(lost.values()) <= STALE_AFTER_NS:
-        return f"{_LOST} {who}", f"{problem.title}. Waiting for the next reports.", max(lost.values())
+        text = lost_text if problem.observer.node in lost_nodes else "Not connected"
+        return text, f"{problem.summary} {second_sentence}", since_ns
+
+    if problem.observer.node in lost_nodes:
+        last_loss_ns = max(lost_since_ns.values())
+        if now_ns - last_loss_ns <= STALE_AFTER_NS:
+            return lost_text, f"{problem.title}. Waiting for the next reports.", last_loss_ns
     return health.headline, f"{problem.summary} {health.writes_text}", headline_since_ns(state, health)
 
 
@@ -390,8 +459,8 @@ def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
     """Return why the cluster was critical when the last report arrived."""
     reported_ns = max(observer.report.reported_ns for observer in state.observers.values())
     at = row_time_text(reported_ns, state.now_ns, clock_style(times))
-    outage = next((outage for outage in state.outages[-1:] if outage.ended_ns is None), None)
-    if outage is None:
+    outage = state.outages[-1] if state.outages else None
+    if outage is None or outage.ended_ns is not None:
         return f"The cluster was critical at the last report, {at}."
     return as_sentence(f"{outage.past_effect} at the last report, {at}", *outage.observed)
 

@@ -1,5 +1,6 @@
 """The status panels: a card per node, in the order of their names. The style sheet has their colours."""
 
+import math
 from collections.abc import Sequence
 from typing import Final
 
@@ -30,6 +31,8 @@ from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitti
 
 LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
 """If room is short, values leave all cards in this order. A click on a card shows them all."""
+_FRAME_PX: Final = 2 * PAD + GAP
+"""The width that a card needs beside its texts."""
 _MAX_VALUES: Final = 6
 _MAX_FULL_ROWS: Final = 2
 """With more rows of cards, each has only its title."""
@@ -52,13 +55,15 @@ class NodeCards(QWidget):
         self.cards: dict[str, NodeCard] = {}
         self._contents: Sequence[Card] = ()
         self._placed: tuple[int, list[str]] = 0, []
+
         self._grid = QGridLayout(self)
         self._grid.setContentsMargins(MARGIN, 0, MARGIN, 0)
         self._grid.setSpacing(GAP)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self.setAccessibleName("Nodes")
-        for changed in (view.appearance_changed, view.navigator.moved):
-            changed.connect(self.refresh)
+
+        view.appearance_changed.connect(self.refresh)
+        view.navigator.moved.connect(self.refresh)
 
     def refresh(self) -> None:
         """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""
@@ -67,20 +72,25 @@ class NodeCards(QWidget):
             self._contents = self._read_cards()
         cards = self._contents
         show_dimmed(self, is_dimmed=view.is_loading)
-        width = self.width() - 2 * MARGIN + GAP
-        frame = 2 * PAD + GAP
+
         count = max(1, len(cards))
-        # By the window's width, so that the side panel only makes the cards narrower.
-        fitting = int((self.window().width() - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + frame))
-        rows = -(-count // max(1, fitting, min(_IN_ONE_ROW, self.window().width() // scaled(_MIN_CARD_PX))))
-        columns = -(-count // rows)
+        rows = math.ceil(count / self._max_columns())
+        columns = math.ceil(count / rows)
         self._place(columns, [card.node for card in cards])
-        room = width // columns - frame
+
+        room = (self.width() - 2 * MARGIN + GAP) // columns - _FRAME_PX
         labels = _fitting_labels(cards, room) if rows <= _MAX_FULL_ROWS else None
         colours = member_colours([*view.latest.role_spans, *self.cards])
         for card in cards:
             colour = colours[card.node].dark if view.theme.name == "dark" else colours[card.node].light
             self.cards[card.node].show_card(card, QColor(colour), labels, room)
+
+    def _max_columns(self) -> int:
+        # The width of the window decides, so that the side panel only makes the cards narrower.
+        width = self.window().width()
+        wide_cards = int((width - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + _FRAME_PX))
+        narrow_cards = min(_IN_ONE_ROW, width // scaled(_MIN_CARD_PX))
+        return max(1, wide_cards, narrow_cards)
 
     def _read_cards(self) -> Sequence[Card]:
         view = self._view
@@ -90,14 +100,18 @@ class NodeCards(QWidget):
     def _place(self, columns: int, nodes: list[str]) -> None:
         if (columns, nodes) == self._placed:
             return
-        self._placed, before = (columns, nodes), self.cards
-        self.cards = {node: before.pop(node) if node in before else NodeCard(self._view) for node in nodes}
-        for gone in before.values():
-            gone.hide()
-            gone.deleteLater()
+        self._placed = columns, nodes
+
+        old_cards = self.cards
+        self.cards = {node: old_cards.pop(node) if node in old_cards else NodeCard(self._view) for node in nodes}
+        for card in old_cards.values():
+            card.hide()
+            card.deleteLater()
+
         for number, card in enumerate(self.cards.values()):
+            row, column = divmod(number, columns)
             self._grid.removeWidget(card)
-            self._grid.addWidget(card, *divmod(number, columns))
+            self._grid.addWidget(card, row, column)
             card.show()
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
@@ -105,17 +119,20 @@ class NodeCards(QWidget):
         self.refresh()
 
 
-def _blank(card: Card, why: str) -> Card:
-    """It has no old values, so nothing is dimmed, and the card need not be styled twice."""
-    return card._replace(state=why, is_past=False, values=tuple(value._replace(is_old=False) for value in card.values))
+def _blank(card: Card, reason: str) -> Card:
+    """Return the card for a time without data. No value is marked as old, so the card need not be styled twice."""
+    values = tuple(value._replace(is_old=False) for value in card.values)
+    return card._replace(state=reason, is_past=False, values=values)
 
 
 def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
     """Return the labels of the values that fit into `room` pixels on every card."""
     widths: dict[str, float] = {}
-    for value in (value for card in cards for value in card.values):
-        text = measure_text(value.text, BODY, MEDIUM) + (GAP if value.is_off else 0)
-        widths[value.label] = max(widths.get(value.label, 0), measure_text(value.label, SMALL), text)
+    for card in cards:
+        for value in card.values:
+            text_px = measure_text(value.text, BODY, MEDIUM) + (GAP if value.is_off else 0)
+            widths[value.label] = max(widths.get(value.label, 0), measure_text(value.label, SMALL), text_px)
+
     for label in LEAVING_ORDER:
         if sum(width + 1 + PAD for width in widths.values()) - PAD > room:
             widths.pop(label, None)
@@ -156,21 +173,23 @@ class NodeCard(RowButton):
         super().__init__()
         self._view = view
         self.card = Card("", "question", "")
-        self._drawn: tuple[object, ...] = ()
+        self._last_inputs: tuple[object, ...] = ()
+
         self._symbol = Symbol()
         self._name = make_label(font=ui_font(_TITLE_SIZE, SEMIBOLD))
         self._state = Text("dim")
         self._note = make_label(kind="dim")
         self._placeholder = ElidedLabel("dim")
+        self._placeholder.setFixedHeight(sum(QFontMetrics(ui_font(px)).height() for px in (SMALL, BODY)))
         self._values = [_Value(view) for _column in range(_MAX_VALUES)]
         self.links = [value.link for value in self._values]
+
         title = hbox(self._symbol, self._name, self._state, None, self._note, gap=GAP // 2)
-        self._placeholder.setFixedHeight(sum(QFontMetrics(ui_font(px)).height() for px in (SMALL, BODY)))
-        rows = vbox(
-            title, hbox(*self._values, self._placeholder, gap=PAD), None, gap=2, margins=(PAD, GAP - 2, PAD, GAP - 2)
-        )
+        body = hbox(*self._values, self._placeholder, gap=PAD)
+        rows = vbox(title, body, None, gap=2, margins=(PAD, GAP - 2, PAD, GAP - 2))
         rows.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(rows)
+
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setCheckable(True)
         self.clicked.connect(lambda is_checked: view.navigator.open_node(self.card.node if is_checked else None))
@@ -185,15 +204,17 @@ class NodeCard(RowButton):
             room: The width for the texts, in pixels.
         """
         view = self._view
-        theme = self._view.theme
+        theme = view.theme
         self.setChecked(view.node == card.node)
         for link in self.links:
             link.setEnabled(view.live is not None)
-        drawn = card, colour, labels, room, view.names
-        if drawn == self._drawn:
+
+        inputs = card, colour, labels, room, view.names
+        if inputs == self._last_inputs:
             return
         self.card = card
-        self._drawn = drawn
+        self._last_inputs = inputs
+
         self.setAccessibleName(f"{card.node}: {card.state}")  # a screen reader would repeat a name with ages in it
         show_tip(self, f"{card.text}\n{card.reported}".strip())
         show_kind(self, _kind_of(card))
@@ -204,6 +225,7 @@ class NodeCard(RowButton):
         else:
             ink = colour
         self._symbol.display(card.symbol, ink)
+
         values = [value for value in card.values if value.label in (labels or ())]
         for number, column in enumerate(self._values):
             column.setVisible(number < len(values))
@@ -211,30 +233,40 @@ class NodeCard(RowButton):
             column.show_value(value, card.node)
         self._placeholder.show_line(card.cause)
         self._placeholder.setVisible(labels is not None and not values)
+
         self._show_title(room - self._symbol.width() - GAP - 2)
 
     def _show_title(self, room: float) -> None:
+        """Share the width among the state, the name and the note, in this order."""
         card = self.card
-        least = min(measure_text(name, _TITLE_SIZE, SEMIBOLD) for name in ("node10", card.node))
-        state = card.state if measure_text(card.state, _TITLE_SIZE) <= room - least else card.state.partition(",")[0]
-        px = fitting_size(state, room - least, _TITLE_SIZE, BODY, SMALL)
-        if measure_text(state, px) > room - least:  # the symbol says it too
-            state = QFontMetrics(ui_font(px)).elidedText(state, Qt.TextElideMode.ElideRight, int(room - least))
+        min_name_px = min(measure_text(name, _TITLE_SIZE, SEMIBOLD) for name in ("node10", card.node))
+
+        state_room = room - min_name_px
+        state = card.state
+        if measure_text(state, _TITLE_SIZE) > state_room:
+            state = state.partition(",")[0]
+        px = fitting_size(state, state_room, _TITLE_SIZE, BODY, SMALL)
+        if measure_text(state, px) > state_room:  # the symbol says it too
+            state = QFontMetrics(ui_font(px)).elidedText(state, Qt.TextElideMode.ElideRight, int(state_room))
         room -= measure_text(state, px)
-        name = fit_name(self._view.names, card.node, _TITLE_SIZE, max(least, room))
+
+        name = fit_name(self._view.names, card.node, _TITLE_SIZE, max(min_name_px, room))
         room -= measure_text(name, _TITLE_SIZE, SEMIBOLD) + scaled(GAP)
-        notes = (card.cause, *card.cause_parts[:1]) if card.cause and self._placeholder.isHidden() else (card.note,)
+
+        notes = [card.cause, card.cause_parts[0]] if card.cause and self._placeholder.isHidden() else [card.note]
+        note = next((note for note in notes if measure_text(note, BODY) <= room), "")
+
         show_text(self._name, name)
         self._state.display(state, px)
-        show_text(self._note, next((note for note in notes if measure_text(note, BODY) <= room), ""))
+        show_text(self._note, note)
         self._note.setVisible(bool(self._note.text()))
 
 
 def _kind_of(card: Card) -> str:
-    states = {
-        "lost": card.is_lost,
-        "troubled": card.has_problem,
-        "past": card.is_past,
-        "leader": card.role is Role.LEADER,
-    }
-    return next((state for state, is_true in states.items() if is_true), "")
+    if card.is_lost:
+        return "lost"
+    if card.has_problem:
+        return "troubled"
+    if card.is_past:
+        return "past"
+    return "leader" if card.role is Role.LEADER else ""
