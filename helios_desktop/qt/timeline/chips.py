@@ -39,10 +39,12 @@ class Chips(QWidget):
         self.buttons = {kind: QPushButton(kind.label.capitalize()) for kind in RowKind}
         self.more = ToolButton("", "chevron_down")
         self._counts: Mapping[RowKind, int | None] = {}
-        self._empty = set(RowKind)  # as last counted, so that no chip flickers during a count
+        self._empty_kinds = set(RowKind)  # as last counted, so that no chip flickers during a count
+
         row = hbox(*self.buttons.values(), self.more, None, gap=SPACE)
         row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(row)
+
         for kind, button in self.buttons.items():
             button.setCheckable(True)
             button.setProperty("kind", "chip")
@@ -50,6 +52,7 @@ class Chips(QWidget):
             button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
             button.setToolTip(_TIPS.get(kind, ""))
             button.clicked.connect(self.changed)
+
         self.more.setAccessibleName("More kinds of rows")
         self.more.setToolTip(self.more.accessibleName())
         self.more.clicked.connect(self._open_menu)
@@ -72,7 +75,9 @@ class Chips(QWidget):
         if counts == self._counts:
             return
         self._counts = counts
-        self._empty = {kind for kind in RowKind if (counts[kind] == 0 if kind in counts else kind in self._empty)}
+        self._empty_kinds -= counts.keys()
+        self._empty_kinds |= {kind for kind, count in counts.items() if count == 0}
+
         for kind, button in self.buttons.items():
             count = counts.get(kind)
             if kind not in counts:
@@ -82,6 +87,7 @@ class Chips(QWidget):
             else:
                 text = count_text(count)
             button.setAccessibleName(f"{kind.label.capitalize()} {text}".rstrip())
+
             if count is not None and count >= _SHORT_FROM:
                 text = f"{count_text(count // 1_000)} k"
             button.setText(f"{kind.label.capitalize()} {text}".rstrip())
@@ -93,12 +99,14 @@ class Chips(QWidget):
         self._fit()
 
     def _fit(self) -> None:
-        chosen = self.kinds
+        checked_kinds = self.kinds
         room = self.width() - self.more.sizeHint().width()
-        for kind in sorted(RowKind, key=lambda kind: kind not in chosen):
+        # The checked chips get their room first.
+        for kind in sorted(RowKind, key=lambda kind: kind not in checked_kinds):
             button = self.buttons[kind]
-            is_wanted = kind in chosen or (kind in CHIP_KINDS and kind not in self._empty)
-            room -= button.sizeHint().width() + SPACE if is_wanted else 0
+            is_wanted = kind in checked_kinds or (kind in CHIP_KINDS and kind not in self._empty_kinds)
+            if is_wanted:
+                room -= button.sizeHint().width() + SPACE
             button.setVisible(is_wanted and room >= 0)
 
     def _open_menu(self) -> None:
@@ -106,7 +114,8 @@ class Chips(QWidget):
         menu.aboutToHide.connect(menu.deleteLater)
         for kind, button in self.buttons.items():
             if button.isHidden():
-                action = menu.addAction(button.accessibleName(), partial(self.choose, *self.kinds ^ {kind}))
+                toggled_kinds = self.kinds ^ {kind}
+                action = menu.addAction(button.accessibleName(), partial(self.choose, *toggled_kinds))
                 action.setCheckable(True)
                 action.setChecked(button.isChecked())
         menu.popup(self.more.mapToGlobal(self.more.rect().bottomLeft()))

@@ -63,10 +63,12 @@ class EventCopier:
 
     def raw(self) -> None:
         """Copy the server message or log line behind each selected event. Rows without such a text are skipped."""
-        self._copy(filter(None, (as_quoted(event.observation, {}).text for event in self._events())))
+        texts = (as_quoted(event.observation, {}).text for event in self._events())
+        self._copy(filter(None, texts))
 
     def _events(self) -> list[Event]:
-        return [event for row in self._rows() if row.event is not None and (event := self._read(row.event))]
+        events = (self._read(row.event) for row in self._rows() if row.event is not None)
+        return [event for event in events if event is not None]
 
     def _rows(self) -> list[Row]:
         rows = self._list.selected_rows()
@@ -89,14 +91,17 @@ def filter_choices(event_filter: EventFilter, row: Row) -> list[tuple[str, Event
             (f"Only {name}", replace(event_filter, nodes=node)),
             (f"Not {name}", replace(event_filter, hidden_nodes=event_filter.hidden_nodes | node)),
         ]
+
     types = frozenset({row.type})
     choices += [
         (f"Only {row.type}", replace(event_filter, types=types, hidden_types=frozenset())),
         (f"Not {row.type}", replace(event_filter, hidden_types=event_filter.hidden_types | types)),
     ]
+
     if row.observer and row.observer not in row.nodes:
         source = frozenset({row.observer})
         choices.append((f"Only from {row.observer}", replace(event_filter, observers=source)))
+
     return [
         *choices,
         ("Since here", replace(event_filter, since_ns=row.at_ns)),
@@ -122,10 +127,11 @@ def event_menu(
     """
     menu = QMenu(parent)
     menu.aboutToHide.connect(menu.deleteLater)
-    for text, other in filter_choices(event_filter, row):
-        menu.addAction(text.replace("&", "&&"), partial(choose, other))
+    for text, new_filter in filter_choices(event_filter, row):
+        menu.addAction(text.replace("&", "&&"), partial(choose, new_filter))
     if event_filter != EventFilter():
         menu.addAction("Clear the filter", partial(choose, EventFilter()))
+
     menu.addSeparator()
     menu.addAction("Copy as text\t" + shown_keys("Ctrl+C"), copier.text)
     menu.addAction("Copy as JSON", copier.json)

@@ -15,13 +15,7 @@ from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, 
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, KeptTimeline, source_of
-from helios_desktop.core.export.events_file import (
-    ExportRequest,
-    count_rows,
-    first_lines,
-    read_header,
-    write_export,
-)
+from helios_desktop.core.export.events_file import ExportRequest, count_rows, first_lines, read_header, write_export
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
 from helios_desktop.core.model.sentences import as_sentence
@@ -35,18 +29,13 @@ from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_label
-from helios_desktop.qt.widgets.writing_dialog import (
-    Write,
-    WritingDialog,
-    default_path,
-    radio_rows,
-)
+from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, default_path, radio_rows
 from helios_system.tasks import LatestTask, Tasks
 
 MAX_COPIED: Final = 2_000
 _PREVIEW_ROWS: Final = 6
 _COLUMNS: Final = ("time", "node", "summary")
-"""Columns of a table that the preview shows."""
+"""The columns of a table that the preview shows."""
 _MAX_FILTER_LENGTH: Final = 30
 _KIND_NAMES: Final = {RowKind.PERIODIC: "periodic messages", RowKind.OTHER: "other rows"}
 _FOLDER: Final = "export/folder"
@@ -67,27 +56,33 @@ class ExportDialog(WritingDialog):
     """
 
     def __init__(self, view: ViewContext, tasks: Tasks, query: Query, parent: QWidget | None = None) -> None:
-        if (shown := view.source) is None:
+        source = view.source
+        if source is None:
             raise ValueError("there is nothing to export")
+
         settings = view.settings
-        folder, name = (str(settings.value(key, "")) if settings else "" for key in (_FOLDER, _FORMAT))
-        file_format = FORMATS.get(name, Format.CSV)
-        super().__init__("Export", default_path(shown, file_format.suffix, folder), self._write_chosen, tasks, parent)
+        folder = str(settings.value(_FOLDER, "")) if settings else ""
+        format_name = str(settings.value(_FORMAT, "")) if settings else ""
+        file_format = FORMATS.get(format_name, Format.CSV)
+        super().__init__("Export", default_path(source, file_format.suffix, folder), self._write_chosen, tasks, parent)
         self._settings = settings
-        self._clicked = file_format  # for a name whose suffix stands for no format
-        self._kept = KeptTimeline()
-        self._source = dataclasses.replace(source_of(shown), kept=self._kept)
+        self._clicked_format = file_format  # for a name whose suffix stands for no format
+
+        self._kept_timeline = KeptTimeline()
+        self._source = dataclasses.replace(source_of(source), kept=self._kept_timeline)
         self._counting = LatestTask(tasks)
         self._previewing = LatestTask(tasks)
         self._copying = LatestTask(tasks)
         self._counts: dict[Query, int] = {}
         self._row_size = 0.0
-        self._previewed = 0
-        timeless = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
-        self._queries = list(dict.fromkeys((query, timeless, Query(ALL_KINDS))))
+        self._line_count = 0
+
+        query_without_range = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
+        self._queries = list(dict.fromkeys((query, query_without_range, Query(ALL_KINDS))))
         self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
         self.counts = [make_label(kind="faint") for _query in self._queries]
-        self.formats = Segments({name: known.label for name, known in FORMATS.items()})
+
+        self.formats = Segments({name: choice.label for name, choice in FORMATS.items()})
         self.formats.show_value(file_format)
         self.format_note = make_label(kind="faint")
         self.is_utc = QCheckBox("Times in UTC")
@@ -95,17 +90,18 @@ class ExportDialog(WritingDialog):
         self.preview_note = make_label(kind="faint")
         self.size_note = make_label(kind="dim")
         self.copy = make_button("Copy", self._copy)
+
         self.written.connect(view.file_written)
         self.written.connect(self._remember)
         self._build(view)
-        self._changed()
+        self._show_choices()
         self._counting.start(self._count())
 
     def done(self, result: int) -> None:
         """Cancel any counting and reading, and close the dialog with `result`, a `QDialog.DialogCode`."""
         for task in (self._counting, self._previewing, self._copying):
             task.cancel()
-        self._kept.close()
+        self._kept_timeline.close()
         super().done(result)
 
     @property
@@ -126,15 +122,18 @@ class ExportDialog(WritingDialog):
     def _format_chosen(self) -> None:
         """Change the suffix if it is that of another format. Any other name stays as it was typed."""
         name = self.path.text().strip()
-        self._clicked = self.format
-        if (named := format_of(name, self.format)) is not self.format:
-            self.path.setText(name[: name.lower().rindex(named.suffix)] + self.format.suffix)
-        self._changed()
+        self._clicked_format = self.format
+        name_format = format_of(name, self.format)
+        if name_format is not self.format:
+            stem = name[: name.lower().rindex(name_format.suffix)]
+            self.path.setText(stem + self.format.suffix)
+        self._show_choices()
 
     def _name_changed(self, name: str) -> None:
-        if (named := format_of(name.strip(), self._clicked)) is not self.format:
-            self.formats.show_value(named)
-            self._changed()
+        name_format = format_of(name.strip(), self._clicked_format)
+        if name_format is not self.format:
+            self.formats.show_value(name_format)
+            self._show_choices()
 
     def _remember(self, _message: str, path: Path) -> None:
         if self._settings is not None:
@@ -151,10 +150,11 @@ class ExportDialog(WritingDialog):
         self._counts = dict(zip(self._queries, counts, strict=True))
         self._show_size()
 
-    def _changed(self) -> None:
+    def _show_choices(self) -> None:
         self.is_utc.setEnabled(not self.format.is_json)
         self.is_utc.setToolTip("This format always uses UTC" if self.format.is_json else "")
         self.format_note.setText(as_sentence(self.format.description))
+
         self.save_button.setEnabled(True)  # saving need not wait for the preview
         self.copy.setEnabled(False)
         self._row_size = 0.0
@@ -162,22 +162,28 @@ class ExportDialog(WritingDialog):
         self._previewing.start(self._preview(self._request()))
 
     async def _preview(self, request: ExportRequest) -> None:
+        # Markdown groups repeats, so only its lines tell how many rows it has.
+        limit = MAX_COPIED if request.format is Format.MARKDOWN else _PREVIEW_ROWS
         try:
-            # Markdown groups repeats, so only its lines tell how many rows it has.
-            lines = await self._lines(request, MAX_COPIED if request.format is Format.MARKDOWN else _PREVIEW_ROWS)
+            lines = await self._lines(request, limit)
         except ExportError as error:
             self.preview.setPlainText(str(error))
             self.preview_note.clear()
             return
-        self._row_size = sum(map(len, lines)) / max(1, len(lines))
-        self._previewed, lines = len(lines), lines[:_PREVIEW_ROWS]
-        is_table = request.format is Format.CSV
-        self.preview.setPlainText(_as_table(lines) if is_table and lines else "".join(lines).rstrip())
+
+        if not lines:
+            text = "Nothing to export: no rows match."
+        elif request.format is Format.CSV:
+            text = _as_table(lines[:_PREVIEW_ROWS])
+        else:
+            text = "".join(lines[:_PREVIEW_ROWS]).rstrip()
+        self.preview.setPlainText(text)
         self.save_button.setEnabled(bool(lines) and not self.is_writing)
         self.copy.setEnabled(bool(lines))
+
+        self._row_size = sum(map(len, lines)) / max(1, len(lines))
+        self._line_count = len(lines)
         self._show_size()
-        if not lines:
-            self.preview.setPlainText("Nothing to export: no rows match.")
 
     def _request(self) -> ExportRequest:
         return ExportRequest(self.format, time.time_ns(), self.query, self.zone)
@@ -190,17 +196,19 @@ class ExportDialog(WritingDialog):
         is_grouped = self.format is Format.MARKDOWN
         for label, total in zip(self.counts, self._counts.values(), strict=False):
             label.setText(f"{count_text(total)} ungrouped" if is_grouped else count_text(total, "row"))
-        count = self._counts.get(self.query) if self.format.has_rows else None
+
         if is_grouped:
-            count = self._previewed if self._previewed < MAX_COPIED else None
+            count = self._line_count if self._line_count < MAX_COPIED else None
+        else:
+            count = self._counts.get(self.query) if self.format.has_rows else None
         if count is None or not self._row_size:
             self.preview_note.clear()
             self.size_note.clear()
             return
-        shown = min(count, _PREVIEW_ROWS)
-        note = f"first {shown} of {count_text(count)} rows"
+
+        note = f"first {min(count, _PREVIEW_ROWS)} of {count_text(count)} rows"
         if self.format is Format.CSV:
-            note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
+            note += f", {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
         self.preview_note.setText(note)
         self.size_note.setText(f"{count_text(count, 'row')}, about {size_text(round(count * self._row_size))}")
 
@@ -214,6 +222,7 @@ class ExportDialog(WritingDialog):
         except ExportError as error:
             self._show_message(str(error), kind="problem")
             return
+
         if len(lines) > MAX_COPIED:
             self._show_message(
                 f"Too many rows for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
@@ -233,6 +242,7 @@ class ExportDialog(WritingDialog):
             scopes.addButton(scope)
         self.scopes[0].setChecked(True)
         self.is_utc.setChecked(view.times is TimeStyle.UTC)
+
         self.preview.setReadOnly(True)
         self.preview.setProperty("kind", "preview")
         self.preview.setFont(view.theme.mono)
@@ -241,10 +251,12 @@ class ExportDialog(WritingDialog):
         self.preview.setAccessibleName("Preview")
         self.preview.setTabChangesFocus(True)
         self.preview.setFixedHeight(160)
+
         form = make_form()
         add_row(form, "Rows", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
         add_row(form, "Format", self.formats, vbox(self.formats, self.format_note, gap=4))
         add_row(form, "Options", self.is_utc)
+
         heading = hbox(make_label("Preview", kind="dim"), self.preview_note, None, gap=10)
         parts: list[QWidget | QLayout] = [heading, self.preview]
         if dropped := self._source.dropped:
@@ -256,9 +268,10 @@ class ExportDialog(WritingDialog):
             choices=(*self.scopes, self.formats, self.is_utc),
             left=(self.copy, self.size_note),
         )
-        scopes.buttonClicked.connect(self._changed)
+
+        scopes.buttonClicked.connect(self._show_choices)
         self.formats.chosen.connect(self._format_chosen)
-        self.is_utc.clicked.connect(self._changed)
+        self.is_utc.clicked.connect(self._show_choices)
         self.path.textChanged.connect(self._name_changed)
 
 
@@ -266,32 +279,41 @@ def _scope_text(query: Query, view: ViewContext) -> str:
     """Return what a query selects, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
     if query == Query(ALL_KINDS):
         return "Everything recorded, with periodic messages and minor events"
-    *names, last = (_KIND_NAMES.get(kind, kind.label) for kind in RowKind if kind in query.listed_kinds)
-    what = f"{', '.join(names)} and {last}" if names else last
+
     if query.listed_kinds >= DEFAULT_KINDS:
-        added = [_KIND_NAMES.get(kind, kind.label) for kind in sorted(query.kinds - DEFAULT_KINDS)]
-        what = " and ".join(("the timeline", *added))
-    chosen = query.filter
-    if typed := filter_text(replace(chosen, since_ns=None, until_ns=None)):
-        what += f" with “{typed if len(typed) <= _MAX_FILTER_LENGTH else typed[:_MAX_FILTER_LENGTH] + '…'}”"
+        extra_names = [_KIND_NAMES.get(kind, kind.label) for kind in sorted(query.kinds - DEFAULT_KINDS)]
+        subject = " and ".join(("the timeline", *extra_names))
+    else:
+        *names, last_name = (_KIND_NAMES.get(kind, kind.label) for kind in RowKind if kind in query.listed_kinds)
+        subject = f"{', '.join(names)} and {last_name}" if names else last_name
+
+    search_text = filter_text(replace(query.filter, since_ns=None, until_ns=None))
+    if len(search_text) > _MAX_FILTER_LENGTH:
+        search_text = search_text[:_MAX_FILTER_LENGTH] + "…"
+    if search_text:
+        subject += f" with “{search_text}”"
+
     since, until = (
         "" if at_ns is None else row_time_text(at_ns, view.end_ns, view.times)
-        for at_ns in (chosen.since_ns, chosen.until_ns)
+        for at_ns in (query.filter.since_ns, query.filter.until_ns)
     )
     if since and until:
-        when = f"{since} to {until}"
+        period = f"{since} to {until}"
     elif since:
-        when = f"since {since}"
+        period = f"since {since}"
+    elif until:
+        period = f"until {until}"
     else:
-        when = until and f"until {until}"
-    return f"{what[0].upper()}{what[1:]}, {when or 'in the whole recording'}"
+        period = "in the whole recording"
+    return f"{subject[0].upper()}{subject[1:]}, {period}"
 
 
 def _as_table(lines: Sequence[str]) -> str:
     """Return the main columns of CSV lines, aligned."""
-    rows = list(csv.DictReader([csv_header(), *lines]))
-    table = [_COLUMNS, *([row[name] for name in _COLUMNS] for row in rows)]
-    widths = [max(len(cells[at]) for cells in table) for at in range(len(_COLUMNS))]
+    rows = csv.DictReader([csv_header(), *lines])
+    table = [list(_COLUMNS)]
+    table += ([row[name] for name in _COLUMNS] for row in rows)
+    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     return "\n".join(
         "  ".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True)).rstrip() for cells in table
     )
@@ -300,5 +322,5 @@ def _as_table(lines: Sequence[str]) -> str:
 def _export(source: EventSource, request: ExportRequest, path: Path, progress: Progress) -> str:
     exported = write_export(path, source, request, progress=progress)
     rows = count_text(exported.count, "row" if request.format.has_rows else "raw message")
-    done = f"Exported {rows} to {path}"
-    return f"{done}. {exported.warning}" if exported.warning else done
+    message = f"Exported {rows} to {path}"
+    return f"{message}. {exported.warning}" if exported.warning else message

@@ -49,7 +49,8 @@ class _FilterField(QLineEdit):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         popup = self.completer().popup()
-        if popup and popup.isVisible() and popup.currentIndex().isValid() and event.text() == "\r":
+        has_completion = popup is not None and popup.isVisible() and popup.currentIndex().isValid()
+        if has_completion and event.text() == "\r":
             event.ignore()  # Enter takes the completion, and the focus stays
         elif event.key() == Qt.Key.Key_Escape and self.text():
             self.clear()
@@ -79,25 +80,30 @@ class TimelineHeader(QWidget):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self._has_error = self._has_message = False
+        self._has_error = False
+        self._has_message = False
         self._is_typing = False
         self.filter = EventFilter()
+
+        self._title = make_label("Timeline")
         self.chips = Chips()
         self.newer = ToolButton(kind="filled")
         """Leads to the rows that arrived while the list was held."""
         self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Leads to the incidents that the user has not seen yet."""
-        self._title, self._search_line = make_label("Timeline"), QWidget(self)
-        self.message = ElidedLabel("faint")
         self.search_button = ToolButton("Filter", "search")
-        self.search = _FilterField()
-        self.nodes = ToolButton("All nodes")
         self.export = ToolButton("Export…", kind="filled")
         self.more_graphs = ToolButton("More graphs", "plus")
+
+        self._search_line = QWidget(self)
+        self.search = _FilterField()
+        self.nodes = ToolButton("All nodes")
+        self.message = ElidedLabel("faint")
         self._completions = QStringListModel(self)
         self._completer = QCompleter(self._completions, self)
-        self._typing = QTimer(self, singleShot=True, interval=_TYPING_MS)
+        self._typing_timer = QTimer(self, singleShot=True, interval=_TYPING_MS)
+
         self._build()
         self._connect()
         self._show_filter()
@@ -116,7 +122,7 @@ class TimelineHeader(QWidget):
 
     def choose(self, event_filter: EventFilter) -> None:
         """Apply a filter, and write it into the search field. Emit `changed` if it differs from the current filter."""
-        self._typing.stop()
+        self._typing_timer.stop()
         self.search.setText(filter_text(event_filter))
         self._apply(event_filter)
 
@@ -139,7 +145,8 @@ class TimelineHeader(QWidget):
             message: A sentence; "" removes the current message.
             is_error: Style the message as a problem, and keep `show_counts` from replacing it with a count.
         """
-        self._has_error, self._has_message = is_error, bool(message)
+        self._has_error = is_error
+        self._has_message = bool(message)
         self.message.show_line(message)
         show_kind(self.message, "problem" if is_error else "faint")
         self._show_filter()
@@ -158,12 +165,15 @@ class TimelineHeader(QWidget):
             return
         elif self.applied_filter == EventFilter():
             self.show_message("")
+        elif any(kind not in counts for kind in listed):
+            self.show_message("Searching…")
         else:
-            count = sum(counts.get(kind) or 0 for kind in listed)
-            more = sum(counts.get(kind) or 0 for kind in RowKind if kind not in listed)
+            count = sum(counts[kind] or 0 for kind in listed)
+            other_count = sum(number or 0 for number in counts.values()) - count
             text = f"{count_text(count)} {'match' if count == 1 else 'matches'}"
-            text += f", and {count_text(more)} in other kinds of rows" if more else ""
-            self.show_message(text if all(kind in counts for kind in listed) else "Searching…")
+            if other_count:
+                text += f", and {count_text(other_count)} in other kinds of rows"
+            self.show_message(text)
 
     def show_new_incidents(self, count: int) -> None:
         """Show the number of incidents that the user has not seen on a button, as `3 new`; 0 hides the button."""
@@ -171,6 +181,8 @@ class TimelineHeader(QWidget):
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())
         self.unseen_button.setVisible(count > 0)
+
+    # The search field
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed = event_filter != self.filter
@@ -181,7 +193,7 @@ class TimelineHeader(QWidget):
             self.changed.emit()
 
     def _apply_text(self) -> None:
-        self._typing.stop()
+        self._typing_timer.stop()
         try:
             event_filter = parse_filter(self.search.text())
         except (FilterTextError, PatternError) as error:
@@ -189,20 +201,24 @@ class TimelineHeader(QWidget):
             return
         self._apply(event_filter)
 
-    def _typed(self, text: str) -> None:
+    def _on_typed(self, text: str) -> None:
         state = self._view.latest
-        found = completions(text, {"node": state.nodes, "source": state.observers})
-        self._completions.setStringList(list(found))
-        self._typing.start()
+        suggestions = completions(text, {"node": state.nodes, "source": state.observers})
+        self._completions.setStringList(list(suggestions))
+        self._typing_timer.start()
 
-    def _completed(self, text: str) -> None:
+    def _on_text_changed(self, text: str) -> None:
+        if not text:
+            self._typing_timer.start()
+
+    def _on_completed(self, text: str) -> None:
         """Apply a completed value; after a completed key, offer its values."""
         self.search.setText(text)  # Qt does that only while the field has the focus
-        self._typed(text)
+        self._on_typed(text)
         if text.endswith(":"):
             self._completer.complete()
 
-    def _blurred(self) -> None:
+    def _on_blurred(self) -> None:
         # The list of completions and the menu of nodes also take the focus.
         self._is_typing = QApplication.activePopupWidget() is not None
         self._show_filter()
@@ -213,24 +229,33 @@ class TimelineHeader(QWidget):
 
     def _show_filter(self) -> None:
         """Show the search field while it has a text or the focus, and the node that is selected."""
-        nodes = self.applied_filter.nodes or frozenset()
         self._search_line.setVisible(self.applied_filter != EventFilter() or self._is_typing or self._has_message)
-        noun = f"{self._view.latest.noun}s"
-        text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
+
+        nodes = sorted(self.applied_filter.nodes or ())
+        noun = self._view.latest.noun
+        if not nodes:
+            text = f"All {noun}s"
+        elif len(nodes) == 1:
+            text = nodes[0]
+        else:
+            text = f"{len(nodes)} {noun}s"
         self.nodes.show_parts(self._view.names.of(text), "close" if nodes else "chevron_down")
-        show_tip(self.nodes, "\n".join(sorted(nodes)))
+        show_tip(self.nodes, "\n".join(nodes))
         self.nodes.setAccessibleName("Show all nodes" if nodes else "Nodes")
 
-    def _node_clicked(self) -> None:
+    def _on_nodes_clicked(self) -> None:
         if self.applied_filter.nodes is not None:
             self.choose_node(None)
             self._view.navigator.open_node(None)
             return
+
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
         for node in self._view.latest.nodes:
             menu.addAction(self._view.names.of(node).replace("&", "&&"), partial(self.choose_node, node))
         menu.popup(self.nodes.mapToGlobal(QPoint(0, self.nodes.height())))
+
+    # Layout
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the font size of the window, and the room."""
@@ -240,6 +265,7 @@ class TimelineHeader(QWidget):
         for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
             button.show_parts(button.accessibleName() if has_words else "", symbol)
             show_tip(button, "" if has_words else button.accessibleName())
+
         px = measures_for(self.window().width()).body
         show_font(self._title, px, QFont.Weight.DemiBold)
         for button in self.findChildren(ToolButton):
@@ -247,16 +273,18 @@ class TimelineHeader(QWidget):
 
     def _build(self) -> None:
         buttons = self.newer, self.unseen_button, self.search_button, self.export, self.more_graphs
-        first = hbox(self._title, self.chips, *buttons, gap=0, grows=self.chips)
-        second = hbox(self.search, self.nodes, self.message, gap=PADDING, margins=(0, 2, 0, 2), grows=self.search)
-        second.setStretchFactor(self.message, 1)
-        self._search_line.setLayout(second)
-        self.setLayout(vbox(first, self._search_line, margins=(OUTDENT, 1, MARGIN - PADDING, 1)))
+        top_row = hbox(self._title, self.chips, *buttons, gap=0, grows=self.chips)
+        search_row = hbox(self.search, self.nodes, self.message, gap=PADDING, margins=(0, 2, 0, 2), grows=self.search)
+        search_row.setStretchFactor(self.message, 1)
+        self._search_line.setLayout(search_row)
+        self.setLayout(vbox(top_row, self._search_line, margins=(OUTDENT, 1, MARGIN - PADDING, 1)))
         self._title.setContentsMargins(0, 0, 12, 0)
+
         self.unseen_button.hide()
         self.more_graphs.hide()
-        for named in (self.search_button, self.more_graphs):
-            named.setAccessibleName(named.text())
+        for button in (self.search_button, self.more_graphs):
+            button.setAccessibleName(button.text())
+
         self.search.setPlaceholderText("node:node1 election -snapshot")
         self.search.setAccessibleName("Filter the timeline")
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
@@ -265,11 +293,11 @@ class TimelineHeader(QWidget):
     def _connect(self) -> None:
         self.chips.changed.connect(self.changed)
         self.search_button.clicked.connect(self.focus_search)
-        self.search.textEdited.connect(self._typed)
-        self.search.textChanged.connect(lambda text: self._typing.start() if not text else None)
-        self._completer.activated.connect(self._completed)
+        self.search.textEdited.connect(self._on_typed)
+        self.search.textChanged.connect(self._on_text_changed)
+        self._completer.activated.connect(self._on_completed)
         self.search.left.connect(self._leave)
-        self.search.blurred.connect(self._blurred)
-        self._typing.timeout.connect(self._apply_text)
-        self.nodes.clicked.connect(self._node_clicked)
+        self.search.blurred.connect(self._on_blurred)
+        self._typing_timer.timeout.connect(self._apply_text)
+        self.nodes.clicked.connect(self._on_nodes_clicked)
         self._view.navigator.moved.connect(self._show_filter)

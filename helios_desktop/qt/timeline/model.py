@@ -60,7 +60,9 @@ class TimelineModel(QAbstractListModel):
     def show(self, groups: Sequence[RowGroup]) -> None:
         """Replace all lines with `groups`, newest first, as from `group_repeats`. Expanded groups stay expanded."""
         self._groups = groups
-        lines = list({line.key: line for line in self._lines()}.values())  # a clock that was set back repeats a day
+        lines_by_key = {line.key: line for line in self._lines()}  # a clock that was set back repeats a day
+        lines = list(lines_by_key.values())
+
         places = {line.key: place for place, line in enumerate(lines)}
         if places != self.places:
             self.about_to_change.emit()
@@ -68,6 +70,7 @@ class TimelineModel(QAbstractListModel):
             self._arrange(lines)
             self.places = places
             self.changed.emit()
+
         if lines != self.lines:
             self.lines = lines
             self.dataChanged.emit(self.index(0), self.index(len(lines) - 1))
@@ -86,23 +89,29 @@ class TimelineModel(QAbstractListModel):
     def _arrange(self, lines: Sequence[Line]) -> None:
         """Insert the new lines, and move those whose time has changed."""
         root = QModelIndex()
-        for is_known, numbered in groupby(enumerate(lines), lambda pair: pair[1].key in self.places):
-            run = dict(numbered)
-            if not is_known:
-                self.beginInsertRows(root, min(run), max(run))
-                self.lines[min(run) : min(run)] = run.values()
+        start = 0
+        for is_new, group in groupby(lines, lambda line: line.key not in self.places):
+            run = list(group)
+            if is_new:
+                self.beginInsertRows(root, start, start + len(run) - 1)
+                self.lines[start:start] = run
                 self.endInsertRows()
-            for place, line in run.items():
-                old = next(old for old in range(place, len(self.lines)) if self.lines[old].key == line.key)
-                if old != place:
-                    self.beginMoveRows(root, old, old, root, place)
-                    self.lines.insert(place, self.lines.pop(old))
+
+            for place, line in enumerate(run, start):
+                old_place = next(index for index in range(place, len(self.lines)) if self.lines[index].key == line.key)
+                if old_place != place:
+                    self.beginMoveRows(root, old_place, old_place, root, place)
+                    self.lines.insert(place, self.lines.pop(old_place))
                     self.endMoveRows()
+            start += len(run)
 
     def toggle(self, line: Line) -> None:
         """Expand or collapse the group of repeated rows that `line`, an element of `lines`, stands for."""
         keys = {row.key for row in line.grouped}
-        self._opened = self._opened - keys if line.is_open else self._opened | keys
+        if line.is_open:
+            self._opened -= keys
+        else:
+            self._opened |= keys
         self.show(self._groups)
 
     def collapse(self) -> None:
@@ -111,19 +120,26 @@ class TimelineModel(QAbstractListModel):
         self.show(self._groups)
 
     def _lines(self) -> Iterator[Line]:
+        if not self._groups:
+            return
         zone = clock_style(self._view.times)
-        above = None
-        ends_ns = (self._view.end_ns, *(ends.row.at_ns for ends in (*self._groups[:1], *self._groups[-1:])))
+        ends_ns = (self._view.end_ns, self._groups[0].row.at_ns, self._groups[-1].row.at_ns)
         has_days = len({date_text(at_ns, zone) for at_ns in ends_ns}) > 1
+
+        row_above = None
         for row, rows in self._groups:
-            if has_days and (heading := day_heading(row, above, zone)):
+            if has_days and (heading := day_heading(row, row_above, zone)):
                 yield Line(row, heading)
-            above = row
-            is_open = len(rows) > 1 and bool(self._opened) and any(inner.key in self._opened for inner in rows)
-            grouped = unbundled(rows) if is_open else rows
-            yield Line(row, grouped=grouped if len(rows) > 1 else (), is_open=is_open)
-            if is_open:
-                yield from (Line(inner, is_inside=True) for inner in grouped)
+            row_above = row
+
+            if len(rows) <= 1:
+                yield Line(row)
+            elif self._opened and any(inner.key in self._opened for inner in rows):
+                inner_rows = unbundled(rows)
+                yield Line(row, grouped=inner_rows, is_open=True)
+                yield from (Line(inner, is_inside=True) for inner in inner_rows)
+            else:
+                yield Line(row, grouped=rows)
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
         """Return the number of lines."""
@@ -141,7 +157,9 @@ class TimelineModel(QAbstractListModel):
             return line.heading or line.row.text
         if role == Qt.ItemDataRole.AccessibleTextRole:
             return line.heading or self.text_of(line.row)
-        return plain_tip(self.text_of(line.row)) if role == Qt.ItemDataRole.ToolTipRole and not line.heading else None
+        if role == Qt.ItemDataRole.ToolTipRole and not line.heading:
+            return plain_tip(self.text_of(line.row))
+        return None
 
     def text_of(self, row: Row) -> str:
         """Return a row as one line of plain text: date and time, sentence, and duration if any."""

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, Qt, QTimer, Signal
@@ -35,8 +35,15 @@ from helios_desktop.qt.widgets.clipboard import show_at_pointer
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import LatestTask, Tasks
 
-_SETTLED_MS: Final = 200
+_RANGE_DELAY_MS: Final = 200
 """The rows of a selected range are loaded as soon as the wheel has stopped for this long."""
+
+
+class _Origin(NamedTuple):
+    """Where the rows come from: a file, the memory of a live cluster, or both."""
+
+    path: Path | None = None
+    live: ClusterSource | None = None
 
 
 class TimelinePanel(QWidget):
@@ -60,22 +67,33 @@ class TimelinePanel(QWidget):
         self._view = view
         self._tasks = tasks
         self._length_s = length_s
+
         self.header = TimelineHeader(view)
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
-        self.page = Page()
-        self.is_loading = False
-        self.totals: Mapping[RowKind, int] | None = None
         self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
-        self._origin: tuple[Path | None, ClusterSource | None] = None, None
+
+        # What has been loaded
+        self.page = Page()
+        self.totals: Mapping[RowKind, int] | None = None
+        self._has_page = False
+        self._periodic_count: int | None = None  # it comes after the page
+        self._read_error = ""
+
+        # What is being loaded, and from where
+        self.is_loading = False
+        self._origin = _Origin()
         self._loader: Loader | None = None
-        self._loading = LatestTask(tasks)
         self._file: OpenFile | None = None
-        self._settled = QTimer(self, singleShot=True, interval=_SETTLED_MS)
-        self._asked: Query | None = None
-        self._periodic: int | None = None  # their count, which comes after the page
-        self._problem = ""
-        self._has_page = self._is_behind = self._is_opening = self._is_showing = False
+        self._loading = LatestTask(tasks)
+        self._last_query: Query | None = None
+        self._is_refresh_pending = False
+        self._range_timer = QTimer(self, singleShot=True, interval=_RANGE_DELAY_MS)
+
+        # These keep the panel from reacting to signals that it has caused itself.
+        self._is_opening = False
+        self._is_showing = False
+
         self._build()
         self._connect()
 
@@ -111,18 +129,19 @@ class TimelinePanel(QWidget):
 
         A start or an end in the search field replaces the graphs' range.
         """
-        chosen = self.header.applied_filter
-        if chosen.since_ns is None and chosen.until_ns is None:
+        event_filter = self.header.applied_filter
+        if event_filter.since_ns is None and event_filter.until_ns is None:
             since_ns, until_ns = self._range_ns()
-            chosen = replace(chosen, since_ns=since_ns, until_ns=until_ns)
-        return Query(self.header.chips.kinds, chosen)
+            event_filter = replace(event_filter, since_ns=since_ns, until_ns=until_ns)
+        return Query(self.header.chips.kinds, event_filter)
 
     def _range_ns(self) -> tuple[EpochNs | None, EpochNs | None]:
         viewpoint = self._view.viewpoint
         if viewpoint.range_s is not None:
             return round(viewpoint.range_s[0] * NS), round(viewpoint.range_s[1] * NS)
         if length_s := self._length_s():
-            return (viewpoint.paused_ns or self._view.end_ns) - length_s * NS, None
+            end_ns = viewpoint.paused_ns or self._view.end_ns
+            return end_ns - length_s * NS, None
         return None, None
 
     def incidents(self) -> Sequence[Incident]:
@@ -153,11 +172,11 @@ class TimelinePanel(QWidget):
 
     def reload(self) -> None:
         """Read everything again, as is necessary if events were added before the first one."""
-        if self._problem:
+        if self._read_error:
             self.header.show_message("")
         self._origin = self._wanted_origin()
-        self._problem = ""
-        self._open(self._origin[0])
+        self._read_error = ""
+        self._open(self._origin.path)
 
     def refresh(self) -> None:
         """Start to load new rows in the background. Call it regularly.
@@ -168,8 +187,11 @@ class TimelinePanel(QWidget):
             return
         if self._origin != self._wanted_origin():
             self.reload()  # the recording has begun or ended
-        self._is_behind = self.is_loading
-        if self._has_page and not self.is_loading and (self._origin[1] is not None or self.query != self._asked):
+
+        self._is_refresh_pending = self.is_loading
+        if self.is_loading or not self._has_page:
+            return
+        if self._origin.live is not None or self.query != self._last_query:
             self._load(Pager.held if self._is_held else Pager.followed)
 
     def scroll_to(self, at_ns: EpochNs, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
@@ -186,21 +208,35 @@ class TimelinePanel(QWidget):
             elif self.rows.verticalScrollBar().value():  # at the top, the list keeps following
                 self.rows.scrollTo(self.rows.currentIndex(), RowList.ScrollHint.PositionAtCenter)
 
-        self._load(partial(Pager.around, at_ns=at_ns) if self._may_lack(at_ns) else Pager.held, show)
+        if self._may_lack(at_ns):
+            self._load(partial(Pager.around, at_ns=at_ns), then=show)
+        else:
+            self._load(Pager.held, then=show)
 
     def step_to_incident(self, step: int) -> None:
         """Open the next incident (1) or the previous one (-1), from the selected row or the selected time."""
         view = self._view
-        current = self.rows.current
-        from_ns = current.at_ns if current is not None else view.navigator.selected_ns
-        # An incident can begin before its row, with an outage.
-        shown = view.incident or (current and current.incident)
-        from_ns = shown.since_ns if shown else from_ns
-        found = [
-            incident for incident in self.incidents() if from_ns is None or (incident.since_ns - from_ns) * step > 0
-        ]
-        if found:
-            view.navigator.open_incident(found[0 if step > 0 and from_ns is not None else -1])
+        row = self.rows.current
+        from_ns: EpochNs | None
+        if view.incident is not None:
+            from_ns = view.incident.since_ns
+        elif row is None:
+            from_ns = view.navigator.selected_ns
+        elif row.incident is not None:
+            from_ns = row.incident.since_ns  # an incident can begin before its row, with an outage
+        else:
+            from_ns = row.at_ns
+
+        incidents = self.incidents()
+        if from_ns is None:
+            candidates = list(reversed(incidents))  # without a selection, both directions lead to the newest
+        elif step > 0:
+            candidates = [incident for incident in incidents if incident.since_ns > from_ns]
+        else:
+            candidates = [incident for incident in reversed(incidents) if incident.since_ns < from_ns]
+
+        if candidates:
+            view.navigator.open_incident(candidates[0])
 
     def open_export(self) -> ExportDialog | None:
         """Open and return the export dialog for `query`, without waiting; None if no cluster or file is shown."""
@@ -214,27 +250,30 @@ class TimelinePanel(QWidget):
     def close_files(self) -> None:
         """Close the journal. Nothing can be shown after that."""
         self._loading.cancel()
-        for opened in (self._loader, self._file):
-            if opened is not None:
-                opened.close()
-        self._loader = self._file = None
+        if self._loader is not None:
+            self._loader.close()
+            self._loader = None
+        if self._file is not None:
+            self._file.close()
+            self._file = None
         self.is_loading = False
 
     # Loading
 
-    def _wanted_origin(self) -> tuple[Path | None, ClusterSource | None]:
+    def _wanted_origin(self) -> _Origin:
         source = self._view.source
-        return None if source is None else source.recording_path, self._view.live
+        return _Origin(path=None if source is None else source.recording_path, live=self._view.live)
 
     def _open(self, path: Path | None) -> None:
         self.close_files()
-        if self._origin != (None, None):
+        if self._origin != _Origin():
             self._file = None if path is None else OpenFile(path)
-            self._loader = Loader(path, self._origin[1])
+            self._loader = Loader(path, self._origin.live)
         self.show_query()
 
     @property
     def _is_held(self) -> bool:
+        """Whether new rows are only counted, so that the list does not move."""
         if not self._has_page:
             return False
         is_scrolled = self.rows.verticalScrollBar().value() > 0
@@ -242,22 +281,25 @@ class TimelinePanel(QWidget):
 
     @property
     def _is_reading(self) -> bool:
-        """Periodic messages arrive so fast that a selected row would leave the view."""
+        """Whether a row is selected among periodic messages, which arrive so fast that it would leave the view."""
         return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
     def _may_lack(self, at_ns: EpochNs) -> bool:
+        """Return whether rows of this time may be missing from the page."""
         rows = self.page.rows
-        return (
-            not (self._has_page and rows) or at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
-        )
+        if not self._has_page or not rows:
+            return True
+        return at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
 
     def show_query(self) -> None:
         """Load the rows of `query` from the start: those around the selection, or else the newest."""
-        self._settled.stop()
+        self._range_timer.stop()
         self._has_page = False
-        self._periodic = None
-        if (at_ns := _time_of_selection(self._view.viewpoint)) is None:
-            self._load(Pager.newest, self.rows.scrollToTop)
+        self._periodic_count = None
+
+        at_ns = _time_of_selection(self._view.viewpoint)
+        if at_ns is None:
+            self._load(Pager.newest, then=self.rows.scrollToTop)
         else:
             self.scroll_to(at_ns, self._is_selected)
 
@@ -268,10 +310,11 @@ class TimelinePanel(QWidget):
         now = self._view.viewpoint
         if (now.row, now.incident) != (before.row, before.incident) and not self._is_opening:
             self.rows.clearSelection()
-        if now.range_s not in (before.range_s, None):
+
+        if now.range_s is not None and now.range_s != before.range_s:
             self._loading.cancel()
             self.is_loading = self._loader is not None
-            self._settled.start()
+            self._range_timer.start()
         elif (now.range_s, now.node) != (before.range_s, before.node):
             self.show_query()
         elif not self._is_opening:
@@ -279,59 +322,71 @@ class TimelinePanel(QWidget):
 
     def _scroll_to_selection(self, before: Viewpoint) -> None:
         now = self._view.viewpoint
-        is_other_time = now.at_ns != before.at_ns
-        is_paused = now.at_ns == now.paused_ns
-        is_other_row = now.row not in (before.row, None) or now.incident not in (before.incident, None)
-        if is_other_row and (at_ns := _time_of_selection(now)):
-            self.scroll_to(at_ns, self._is_selected)
-        elif is_other_time and now.at_ns is None:
-            self.follow_present()
-        elif is_other_time and (clicked_ns := now.at_ns) and not is_paused:
-            self.scroll_to(clicked_ns, lambda row: self._is_selected(row) and row.covers(clicked_ns))
+        is_new_row = now.row is not None and now.row != before.row
+        is_new_incident = now.incident is not None and now.incident != before.incident
+        selection_ns = _time_of_selection(now)
+        at_ns = now.at_ns
 
-    def _load(self, make: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
+        if selection_ns and (is_new_row or is_new_incident):
+            self.scroll_to(selection_ns, self._is_selected)
+        elif at_ns != before.at_ns:
+            if at_ns is None:
+                self.follow_present()
+            elif at_ns and at_ns != now.paused_ns:
+                self.scroll_to(at_ns, lambda row: self._is_selected(row) and row.covers(at_ns))
+
+    def _load(self, make_page: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
+        """Compute a page in the background, show it, and call `then`. This cancels any earlier load."""
         query = self.query
         zone = clock_style(self._view.times)
-        shown = self.page if self._has_page else Page()
+        old_page = self.page if self._has_page else Page()
+
+        def job(timeline: Timeline) -> Page:
+            return make_page(Pager(timeline, query, zone, old_page))
+
         if self._loader is not None:
-            self._asked = query
+            self._last_query = query
             self.is_loading = True
             self._loader.update()
-            self._loading.start(
-                self._read(self._loader, query, lambda timeline: make(Pager(timeline, query, zone, shown)), then)
-            )
+            self._loading.start(self._read(self._loader, query, job, then))
         if not self._has_page:
             self._show_status()
 
     async def _read(
-        self, loader: Loader, query: Query, make: Callable[[Timeline], Page], then: Callable[[], None]
+        self, loader: Loader, query: Query, job: Callable[[Timeline], Page], then: Callable[[], None]
     ) -> None:
         try:
-            self._show(query, then, await loader.run(make))
+            page = await loader.run(job)
+            self._show(query, then, page)
             if _counts_periodic(query) and not self.is_loading:  # this can take long, so any other page cancels it
                 counts = await loader.run(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}))
-                self._periodic = counts[RowKind.PERIODIC]
+                self._periodic_count = counts[RowKind.PERIODIC]
                 self._show_status()
         except (*FAILURES, PatternError) as error:
             self._fail(error)
 
+    # Showing the result
+
     def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
-        is_same = page.groups is self.page.groups
+        has_new_groups = page.groups is not self.page.groups
         self.page = page
         self.is_loading = False
         self._has_page = True
+
         self._is_showing = True
-        if not is_same:
+        if has_new_groups:
             self.model.show(page.groups)
         then()
         self._is_showing = False
+
         if query.filter == EventFilter():
             self.totals = {**page.counts, RowKind.ELECTIONS: page.elections}
         self.page_changed.emit()
         self._view.elections = page.wins
         self._view.show_periods(page.periods)
         self._show_status()
-        if self._is_behind:
+
+        if self._is_refresh_pending:
             self.refresh()
 
     def _fail(self, error: Exception) -> None:
@@ -344,57 +399,78 @@ class TimelinePanel(QWidget):
             self.model.show(())
             self._show_status()
             return
-        self._problem = f"Cannot read older events: {error}."
-        if self._origin[1] is not None and self._file is not None:
-            self._problem += " Showing only those in memory."
+
+        self._read_error = f"Cannot read older events: {error}."
+        if self._origin.live is not None and self._file is not None:
+            self._read_error += " Showing only those in memory."
             self._open(None)
         self._show_status()
 
     def _show_status(self) -> None:
         page = self.page
         query = self.query
-        counts: dict[RowKind, int | None] = {
-            kind: page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC and self._has_page
-        }
-        if self._periodic is not None or not _counts_periodic(query):
-            counts[RowKind.PERIODIC] = self._periodic
-        self.header.chips.show_counts(counts | {RowKind.ELECTIONS: page.elections} if self._has_page else counts)
-        self.header.show_counts(counts, query.listed_kinds, self._problem)
-        unseen = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} newer" if page.unseen else ""
-        self.header.newer.show_parts("Newest" if page.has_newer else unseen)
-        self.header.newer.setVisible(bool(page.has_newer or unseen))
-        self.rows.offer_older(has_older=page.has_older)
-        if self._loader is None:
-            notice = "Not connected."
-        elif not self._has_page:
-            notice = "Searching…" if self.is_loading else ""
-        elif query == Query():
-            notice = "Waiting for the first message."
+        self._show_counts(query)
+
+        if page.has_newer:
+            newer_text = "Newest"
+        elif page.unseen:
+            newer_text = f"{count_text(page.unseen)}{'+' if page.unseen == STEP else ''} newer"
         else:
-            has_range = query.filter.since_ns is not None or query.filter.until_ns is not None
-            notice = "No rows match in this time range." if has_range else "No rows match."
-        self.rows.show_notice("" if page.rows else notice)
+            newer_text = ""
+        self.header.newer.show_parts(newer_text)
+        self.header.newer.setVisible(bool(newer_text))
+
+        self.rows.offer_older(has_older=page.has_older)
+        self.rows.show_notice("" if page.rows else self._empty_notice(query))
         if self._view.times is not clock_style(self._view.times):
             self.rows.viewport().update()  # the times are ages
 
+    def _show_counts(self, query: Query) -> None:
+        counts: dict[RowKind, int | None] = {}
+        if self._has_page:
+            counts = {kind: self.page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC}
+        if self._periodic_count is not None or not _counts_periodic(query):
+            counts[RowKind.PERIODIC] = self._periodic_count
+
+        # An election can have several rows. Its chip counts elections, but the search field counts rows.
+        chip_counts = dict(counts)
+        if self._has_page:
+            chip_counts[RowKind.ELECTIONS] = self.page.elections
+
+        self.header.chips.show_counts(chip_counts)
+        self.header.show_counts(counts, query.listed_kinds, self._read_error)
+
+    def _empty_notice(self, query: Query) -> str:
+        if self._loader is None:
+            return "Not connected."
+        if not self._has_page:
+            return "Searching…" if self.is_loading else ""
+        if query == Query():
+            return "Waiting for the first message."
+        has_range = query.filter.since_ns is not None or query.filter.until_ns is not None
+        return "No rows match in this time range." if has_range else "No rows match."
+
     # Slots
 
-    def _scrolled(self, value: int) -> None:
+    def _on_scrolled(self, value: int) -> None:
         if self._is_showing or not self._has_page:
             return
+
         bar = self.rows.verticalScrollBar()
-        if value and value >= bar.maximum() - bar.pageStep() and self.page.has_older:
-            self._load(Pager.older)
-        elif not value and self.page.has_newer:
-            self._load(Pager.newer, partial(self.rows.scroll_to, self.page.rows[0].at_ns))
-        elif not value:
+        if value > 0:
+            is_near_end = value >= bar.maximum() - bar.pageStep()
+            if is_near_end and self.page.has_older:
+                self._load(Pager.older)
+        elif self.page.has_newer:
+            self._load(Pager.newer, then=partial(self.rows.scroll_to, self.page.rows[0].at_ns))
+        else:
             QTimer.singleShot(0, self, self.refresh)
 
     def follow_present(self) -> None:
         """Scroll to the newest rows, and keep them in view."""
         if self._is_reading:
             self.rows.selectionModel().clear()
-        self._load(Pager.newest, self.rows.scrollToTop)
+        self._load(Pager.newest, then=self.rows.scrollToTop)
 
     def _reset_list(self) -> None:
         self.rows.selectionModel().clear()
@@ -413,17 +489,21 @@ class TimelinePanel(QWidget):
             self._is_opening = False
 
     def _show_notes(self) -> None:
-        current = self.rows.current
+        row = self.rows.current
         is_scrolled = self.rows.verticalScrollBar().value() > 0
-        self._load(partial(Pager.around, at_ns=current.at_ns) if current and is_scrolled else Pager.newest)
+        if row is not None and is_scrolled:
+            self._load(partial(Pager.around, at_ns=row.at_ns))
+        else:
+            self._load(Pager.newest)
 
     def _show_menu(self, at: QPoint) -> None:
-        if (index := self.rows.indexAt(at)).isValid():
+        index = self.rows.indexAt(at)
+        if index.isValid():
             row = self.model.lines[index.row()].row
-            header = self.header
-            event_menu(row, self._copier, header.filter, header.choose, self).popup(
-                self.rows.viewport().mapToGlobal(at)
-            )
+            menu = event_menu(row, self._copier, self.header.filter, self.header.choose, parent=self)
+            menu.popup(self.rows.viewport().mapToGlobal(at))
+
+    # Set-up
 
     def _build(self) -> None:
         margins = MARGIN - OUTDENT, 0, 0, 0  # the background of a row is wider than its text
@@ -433,23 +513,25 @@ class TimelinePanel(QWidget):
 
     def _connect(self) -> None:
         header = self.header
-        rows = self.rows
-        view = self._view
         header.changed.connect(self.show_query)
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
         header.newer.clicked.connect(self.follow_present)
         header.newer.clicked.connect(header.left)
+
+        rows = self.rows
         rows.older.clicked.connect(lambda: self._load(Pager.older))
-        rows.verticalScrollBar().valueChanged.connect(self._scrolled)
+        rows.verticalScrollBar().valueChanged.connect(self._on_scrolled)
         rows.customContextMenuRequested.connect(self._show_menu)
         rows.copy_requested.connect(self._copier.text)
         rows.opened.connect(self._open_row)
+
+        view = self._view
         view.navigator.present_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
         view.navigator.moved.connect(self._follow)
-        self._settled.timeout.connect(self.show_query)
+        self._range_timer.timeout.connect(self.show_query)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self.show_query)
         view.appearance_changed.connect(rows.viewport().update)

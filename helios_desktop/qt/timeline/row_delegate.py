@@ -20,6 +20,8 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.wording.event_text import lasting_colour
 
+_LOUD_KINDS: Final = frozenset({RowKind.OUTAGES, RowKind.FAULTS, RowKind.ERRORS})
+_ROUTINE_KINDS: Final = frozenset({RowKind.PERIODIC, RowKind.STEPS, RowKind.ERRORS, RowKind.SNAPSHOTS})
 _SYMBOLS: Final = {
     "snapshot": "database",
     "outage": "cross",
@@ -55,68 +57,61 @@ class RowDelegate(QStyledItemDelegate):
         window = option.widget.window()
         px = measures_for(window.width()).body
         area = QRectF(0, option.rect.y(), option.widget.width() - OUTDENT // 2, option.rect.height())
+
         with QPainterStateGuard(painter):
             painter.setRenderHint(QPainter.RenderHint.Antialiasing)
             if line.heading:
-                _write(
-                    painter=painter,
-                    left=OUTDENT,
-                    area=area,
-                    text=line.heading,
-                    font=ui_font(px, QFont.Weight.DemiBold),
-                    colour=theme.text,
-                )
-            else:
-                has_ring = option.state & QStyle.StateFlag.State_HasFocus and window.testAttribute(
-                    Qt.WidgetAttribute.WA_KeyboardFocusChange
-                )
-                is_selected = option.state & QStyle.StateFlag.State_Selected
-                if (
-                    has_ring
-                    or is_selected
-                    or line.key == self.pointed
-                    or option.state & QStyle.StateFlag.State_MouseOver
-                ):
-                    painter.setPen(QPen(theme.accent, 2) if has_ring else QPen(Qt.PenStyle.NoPen))
-                    painter.setBrush(theme.dialog_button if is_selected else theme.surface)
-                    painter.drawRoundedRect(area.adjusted(1, 1, -1, -1), RADIUS, RADIUS)
-                self._draw(painter, line, area, px)
+                _write(painter, OUTDENT, area, line.heading, ui_font(px, QFont.Weight.DemiBold), theme.text)
+                return
+
+            has_focus = option.state & QStyle.StateFlag.State_HasFocus
+            has_ring = has_focus and window.testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange)
+            is_selected = option.state & QStyle.StateFlag.State_Selected
+            is_pointed = line.key == self.pointed or option.state & QStyle.StateFlag.State_MouseOver
+            if has_ring or is_selected or is_pointed:
+                painter.setPen(QPen(theme.accent, 2) if has_ring else QPen(Qt.PenStyle.NoPen))
+                painter.setBrush(theme.dialog_button if is_selected else theme.surface)
+                painter.drawRoundedRect(area.adjusted(1, 1, -1, -1), RADIUS, RADIUS)
+            self._draw(painter, line, area, px)
 
     def _draw(self, painter: QPainter, line: Line, area: QRectF, px: int) -> None:
         view = self._view
-        theme = self._view.theme
+        theme = view.theme
         row = line.row
         plain, bold = _fonts(px)
         metrics = QFontMetricsF(plain)
         muted = theme.text_secondary
+
         time = self._time(row)
-        _write(painter=painter, left=OUTDENT, area=area, text=time, font=plain, colour=muted)
+        _write(painter, OUTDENT, area, time, plain, muted)
         # In the repeated hour of autumn, a time has its UTC offset.
-        widest = "by 00:00:00+00:00" if time.count(":") > 2 else "by 00:00:00"
-        left = OUTDENT + metrics.horizontalAdvance(widest) + scaled(ICON_PX + 12)
+        widest_time = "by 00:00:00+00:00" if time.count(":") > 2 else "by 00:00:00"
+        left = OUTDENT + metrics.horizontalAdvance(widest_time) + scaled(ICON_PX + 12)
+
         centre = QPointF(left - scaled(ICON_PX), area.center().y())
-        right = area.right() - OUTDENT
         if line.is_inside:
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
         else:
             symbol = _symbol(row)
-            is_loud = (
-                row.is_lasting
-                or row.kind in {RowKind.OUTAGES, RowKind.FAULTS, RowKind.ERRORS}
-                or row.type == "latency_rise"
-            )
-            colour = lasting_colour(symbol, theme) if is_loud else theme.text_tertiary
-            colour = theme.accent if row.is_election else colour
+            if row.is_election:
+                colour = theme.accent
+            elif row.is_lasting or row.kind in _LOUD_KINDS or row.type == "latency_rise":
+                colour = lasting_colour(symbol, theme)
+            else:
+                colour = theme.text_tertiary
             draw_symbol(painter, symbol, centre, colour, scaled(px + 1))
+
+        right = area.right() - OUTDENT
         if line.grouped:
             arrow = "chevron_down" if line.is_open else "chevron_right"
             draw_symbol(painter, arrow, QPointF(right - ICON_PX / 2, centre.y()), muted)
             right -= 2 * ICON_PX
         elif row.duration:
             right -= metrics.horizontalAdvance(row.duration)
-            _write(painter=painter, left=right, area=area, text=row.duration, font=plain, colour=muted)
+            _write(painter, right, area, row.duration, plain, muted)
             right -= ICON_PX
-        is_routine = line.is_inside or row.kind in {RowKind.PERIODIC, RowKind.STEPS, RowKind.ERRORS, RowKind.SNAPSHOTS}
+
+        is_routine = line.is_inside or row.kind in _ROUTINE_KINDS
         font = plain if is_routine else bold
         subject, rest = fitted(
             subject=view.names.shorten(row.subject),
@@ -126,14 +121,8 @@ class RowDelegate(QStyledItemDelegate):
             room_px=right - left,
         )
         _write(painter, left, area, subject, font, muted if is_routine else theme.text)
-        _write(
-            painter=painter,
-            left=left + QFontMetricsF(font).horizontalAdvance(f"{subject} "),
-            area=area,
-            text=rest,
-            font=plain,
-            colour=muted,
-        )
+        left += QFontMetricsF(font).horizontalAdvance(f"{subject} ")
+        _write(painter, left, area, rest, plain, muted)
 
     def _time(self, row: Row) -> str:
         view = self._view
@@ -153,8 +142,8 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
         room_px: The width for both parts.
     """
     metrics = QFontMetricsF(subject_font)
-    left_px = room_px - metrics.horizontalAdvance(f"{subject} ")
-    rest = QFontMetricsF(rest_font).elidedText(rest, Qt.TextElideMode.ElideRight, left_px) if left_px > 0 else ""
+    rest_px = room_px - metrics.horizontalAdvance(f"{subject} ")
+    rest = QFontMetricsF(rest_font).elidedText(rest, Qt.TextElideMode.ElideRight, rest_px) if rest_px > 0 else ""
     return metrics.elidedText(subject, Qt.TextElideMode.ElideRight, room_px), rest
 
 

@@ -24,7 +24,7 @@ from helios_protocol.timestamps import EpochNs
 _MAX_PAINTS: Final = 32
 """Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""
 _MAX_DELAY_MS: Final = 3_000
-_FLAG: Final = QItemSelectionModel.SelectionFlag
+_OPEN_KEYS: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space)
 
 
 class RowList(QListView):
@@ -45,7 +45,8 @@ class RowList(QListView):
         self._model = model
         self._is_silent = False
         self._anchors: list[str] | None = None  # the keys in view, while the model changes
-        self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)
+        self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)  # the time in ms, and the keys in view
+
         self.delegate = RowDelegate(view, model)
         self.setItemDelegate(self.delegate)
         self.setModel(model)
@@ -59,8 +60,10 @@ class RowList(QListView):
         self.setSelectionMode(QAbstractItemView.SelectionMode.ExtendedSelection)
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.viewport().setCursor(Qt.CursorShape.PointingHandCursor)
+
         model.about_to_change.connect(self._note_position)
         model.changed.connect(self._keep_position)
+
         self.older = QPushButton("Older rows", self)
         """Stands in for scrolling, if the loaded rows all fit."""
         self.older.setFocusPolicy(Qt.FocusPolicy.TabFocus)
@@ -74,8 +77,12 @@ class RowList(QListView):
 
     def selected_rows(self) -> list[Row]:
         """Return the selected rows from top to bottom, each once. A selected group is replaced by its rows."""
-        lines = (self._model.lines[place] for place in sorted(index.row() for index in self.selectedIndexes()))
-        return list({row.key: row for line in lines for row in unbundled(line.grouped) or (line.row,)}.values())
+        rows_by_key = {}
+        for place in sorted(index.row() for index in self.selectedIndexes()):
+            line = self._model.lines[place]
+            for row in unbundled(line.grouped) or (line.row,):
+                rows_by_key[row.key] = row
+        return list(rows_by_key.values())
 
     def select(self, is_wanted: Callable[[Row], bool]) -> bool:
         """Select the first row that satisfies `is_wanted`, and expand its group, without emitting `opened`.
@@ -84,7 +91,10 @@ class RowList(QListView):
             Whether such a row is listed.
         """
         for line in self._model.lines:
-            if not line.heading and (row := next(filter(is_wanted, line.grouped or (line.row,)), None)):
+            if line.heading:
+                continue
+            row = next(filter(is_wanted, line.grouped or (line.row,)), None)
+            if row is not None:
                 if line.grouped and not line.is_open:
                     self._model.toggle(line)
                 self._select(row.key)
@@ -104,15 +114,20 @@ class RowList(QListView):
         Args:
             at_ns: The time. None, or a time outside the visible rows, highlights no row.
         """
-        keys = {line.row.at_ns: line.row.key for line in self._in_view()}
-        nearest = None
-        if at_ns is not None and (fault := fault_at(self._view.periods or (), at_ns)):
-            nearest = fault.key
-        elif at_ns is not None and keys and min(keys) <= at_ns <= max(keys):
-            nearest = keys[min(keys, key=lambda row_ns: abs(row_ns - at_ns))]
-        if nearest != self.delegate.pointed:
-            self.delegate.pointed = nearest
+        key = None if at_ns is None else self._key_at(at_ns)
+        if key != self.delegate.pointed:
+            self.delegate.pointed = key
             self.viewport().update()
+
+    def _key_at(self, at_ns: EpochNs) -> str | None:
+        if fault := fault_at(self._view.periods or (), at_ns):
+            return fault.key
+
+        keys_by_time = {line.row.at_ns: line.row.key for line in self._in_view()}
+        if keys_by_time and min(keys_by_time) <= at_ns <= max(keys_by_time):
+            nearest_ns = min(keys_by_time, key=lambda row_ns: abs(row_ns - at_ns))
+            return keys_by_time[nearest_ns]
+        return None
 
     def offer_older(self, *, has_older: bool) -> None:
         """Show the button for older rows if there are any, and scrolling cannot load them."""
@@ -129,6 +144,8 @@ class RowList(QListView):
             self.setAccessibleDescription(text)
             self.viewport().update()
 
+    # Selection and scroll position
+
     @property
     def _row_px(self) -> int:
         return measures_for(self.window().width()).row
@@ -140,26 +157,34 @@ class RowList(QListView):
     @contextmanager
     def _silently(self) -> Iterator[None]:
         """Change the list without reporting that the user did."""
-        was_silent, self._is_silent = self._is_silent, True
+        was_silent = self._is_silent
+        self._is_silent = True
         try:
             yield
         finally:
             self._is_silent = was_silent
 
     def _select(self, key: str) -> None:
+        index = self._model.index(self._model.places[key])
         # `setCurrentIndex` would extend the selection while the Shift key of a shortcut is down.
         with self._silently():
-            self.selectionModel().setCurrentIndex(self._model.index(self._model.places[key]), _FLAG.ClearAndSelect)
+            self.selectionModel().setCurrentIndex(index, QItemSelectionModel.SelectionFlag.ClearAndSelect)
 
     def _note_position(self) -> None:
         self._anchors = [line.key for line in self._in_view()] if self.verticalScrollBar().value() else []
 
     def _keep_position(self) -> None:
         """Keep the same rows in view. Qt keeps the number of the top row."""
-        anchors, self._anchors, places = self._anchors or [], None, self._model.places
+        anchors = self._anchors or []
+        self._anchors = None
+        places = self._model.places
         self.doItemsLayout()
+
+        # The first line that still exists keeps its distance from the top.
         tops = (places[key] - offset for offset, key in enumerate(anchors) if key in places)
         self.verticalScrollBar().setValue(next(tops, 0))
+
+    # Events
 
     def _open(self, line: Line) -> None:
         self._select(line.key)
@@ -173,19 +198,28 @@ class RowList(QListView):
         # Both clocks count milliseconds since the system started, the event's in 32 bits. Synthetic events lack it.
         now_ms = time.monotonic_ns() // 1_000_000
         waited_ms = (now_ms - event.timestamp()) % 2**32
-        painted = (keys for at_ms, keys in reversed(self._paints) if at_ms <= now_ms - waited_ms)
-        keys = next(painted, []) if waited_ms < _MAX_DELAY_MS else []
-        keys = keys or [line.key for line in self._in_view()]
+        keys: list[str] = []
+        if waited_ms < _MAX_DELAY_MS:
+            pressed_ms = now_ms - waited_ms
+            keys = next((old_keys for at_ms, old_keys in reversed(self._paints) if at_ms <= pressed_ms), [])
+        if not keys:
+            keys = [line.key for line in self._in_view()]
+
         offset = int(event.position().y()) // self._row_px
         place = self._model.places.get(keys[offset]) if 0 <= offset < len(keys) else None
-        return None if place is None or self._model.lines[place].heading else self._model.lines[place]
+        if place is None:
+            return None
+        line = self._model.lines[place]
+        return None if line.heading else line
 
     def currentChanged(self, current: Index, previous: Index) -> None:
         """Open the row that the user has stepped to."""
         super().currentChanged(current, previous)
         if not self._is_silent and self._anchors is None and current.isValid():
             line = self._model.lines[current.row()]
-            self.opened.emit(next((row for row in line.grouped if row.event == line.row.event), line.row))
+            # For a group, open the row that has the event of its summary.
+            row = next((row for row in line.grouped if row.event == line.row.event), line.row)
+            self.opened.emit(row)
 
     def focusInEvent(self, event: QFocusEvent) -> None:
         """Let Qt make the first row the current one, which is no selection by the user."""
@@ -194,10 +228,13 @@ class RowList(QListView):
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         """Open a row."""
-        if (line := self._pressed_line(event)) is None:
+        line = self._pressed_line(event)
+        if line is None:
             return
+
         if event.button() is not Qt.MouseButton.LeftButton:
-            if not self.selectionModel().isSelected(self._model.index(self._model.places[line.key])):
+            index = self._model.index(self._model.places[line.key])
+            if not self.selectionModel().isSelected(index):
                 self._select(line.key)  # for the context menu
         elif event.modifiers():
             with self._silently():
@@ -225,11 +262,14 @@ class RowList(QListView):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Open a row with Enter or Space, and copy the selection."""
-        line = self._model.lines[self.currentIndex().row()] if self.currentIndex().isValid() else None
-        toggle = line and line.grouped and (Qt.Key.Key_Left if line.is_open else Qt.Key.Key_Right)
-        if line is not None and event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space, toggle):
-            self._open(line)
-        elif event.matches(QKeySequence.StandardKey.Copy):
+        if self.currentIndex().isValid():
+            line = self._model.lines[self.currentIndex().row()]
+            toggle_key = Qt.Key.Key_Left if line.is_open else Qt.Key.Key_Right
+            if event.key() in _OPEN_KEYS or (line.grouped and event.key() == toggle_key):
+                self._open(line)
+                return
+
+        if event.matches(QKeySequence.StandardKey.Copy):
             self.copy_requested.emit()
         else:
             super().keyPressEvent(event)
@@ -247,6 +287,7 @@ class RowList(QListView):
                 painter.setPen(self._view.theme.text_secondary)
                 area = QRect(OUTDENT, 0, self.width(), self._row_px)
                 painter.drawText(area, Qt.AlignmentFlag.AlignVCenter, self.accessibleDescription())
+
         keys = [line.key for line in self._in_view()]
         if not self._paints or self._paints[-1][1] != keys:
             self._paints.append((time.monotonic_ns() // 1_000_000, keys))
