@@ -25,7 +25,7 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, s
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD
 from helios_desktop.qt.wording.connection_text import active_observers
 from helios_protocol.message_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
-from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.timestamps import DAY_NS, EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
 
 _SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
@@ -33,7 +33,6 @@ _RELAYED: Final = "A recorder forwards everything it sees, so nothing can be tur
 _WORDS_FROM_PX: Final = 1_000
 """In a narrower window, the button is only a symbol."""
 _UPDATE_MS: Final = 1_000
-_DAY_NS: Final = 86_400 * NS
 
 
 class TopicSwitch(Switch):
@@ -48,6 +47,7 @@ class TopicSwitch(Switch):
         self._subscription = SUBSCRIPTIONS[topic]
         self.traffic = ""
         self._traffic = make_label()
+
         name = make_label(self._subscription.name, font=ui_font(BODY, MEDIUM))
         contents = make_label(self._subscription.contents, kind="faint", font=ui_font(SMALL))
         margins = super().sizeHint().width() + PAD, 6, 0, 6
@@ -90,30 +90,33 @@ class SubscriptionsPopover(QFrame):
         if monitor is None:
             self.hide()
             return
+
         state = monitor.state
         can_change = not monitor.is_relayed
         show_text(self.heading, f"Messages from {plural(len(active_observers(state)), 'gateway')}")
         show_text(self.note, "Messages that you turn off are not received or recorded." if can_change else _RELAYED)
         for button in (self.all, self.none):
             button.setVisible(can_change)
+
         for topic, switch in self.switches.items():
             is_on = topic in self._button.topics
             switch.setEnabled(can_change)
             switch.setChecked(is_on)
-            switch.show_traffic(
-                traffic_text(state, topic, monitor.now_ns())
-                if is_on
-                else _off_text(off_since_ns(state, topic), monitor.now_ns(), self._view.times)
-            )
+            if is_on:
+                switch.show_traffic(traffic_text(state, topic, monitor.now_ns()))
+            else:
+                switch.show_traffic(_off_text(off_since_ns(state, topic), monitor.now_ns(), self._view.times))
 
     def open(self) -> None:
         """Show the popover below the button, with the same right edge."""
         button = self._button
         self.refresh()
+
         width = self.sizeHint().width() + self.fontMetrics().horizontalAdvance("since 00:00")  # the texts change
         self.resize(width, self.heightForWidth(width))
         corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
         self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
+
         self.show()
         self._timer.start()
         self.switches[Topic.STATUS].setFocus()
@@ -125,9 +128,9 @@ class SubscriptionsPopover(QFrame):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Enter presses the control with the focus, as in the window."""
-        focused = self.focusWidget()
-        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, ToolButton | Switch):
-            focused.click()
+        focus_widget = self.focusWidget()
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focus_widget, ToolButton | Switch):
+            focus_widget.click()
         else:
             super().keyPressEvent(event)
 
@@ -142,11 +145,14 @@ class SubscriptionsPopover(QFrame):
         # Otherwise the click on the button that closes it would open it again.
         self.setAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
         self._timer.timeout.connect(self.refresh)
-        for button, is_on in ((self.all, True), (self.none, False)):
-            button.setAccessibleName(f"Turn all subscriptions {'on' if is_on else 'off'}")
-            button.clicked.connect(lambda _is_checked, is_on=is_on: self._subscribe(ALL_TOPICS, is_on))
+
+        self.all.setAccessibleName("Turn all subscriptions on")
+        self.all.clicked.connect(lambda: self._subscribe(ALL_TOPICS, is_on=True))
+        self.none.setAccessibleName("Turn all subscriptions off")
+        self.none.clicked.connect(lambda: self._subscribe(ALL_TOPICS, is_on=False))
         for topic, switch in self.switches.items():
             switch.clicked.connect(lambda is_on, topic=topic: self._subscribe(frozenset({topic}), is_on))
+
         head = hbox(self.heading, None, self.all, self.none)
         rows = vbox(*self.switches.values())
         self.setLayout(vbox(head, make_rule(), rows, make_rule(), self.note, gap=GAP, margins=(PAD, GAP, PAD, PAD)))
@@ -169,7 +175,9 @@ class SubscriptionsButton(ToolButton):
         if source is None:
             return None
         observers = source.state.observers.values()
-        return source if observers and all(observer.capabilities.has_topics for observer in observers) else None
+        if observers and all(observer.capabilities.has_topics for observer in observers):
+            return source
+        return None
 
     @property
     def topics(self) -> frozenset[Topic]:
@@ -192,9 +200,10 @@ class SubscriptionsButton(ToolButton):
         """
         count = f"{len(self.topics)} of {len(Topic)}"
         self.setVisible(self.monitor is not None)
-        is_wide = self.window().width() >= scaled(_WORDS_FROM_PX)
-        narrow = ("" if self.topics == ALL_TOPICS else count, "switch")
-        self.show_parts(*((f"Subscriptions  {count}", "") if is_wide else narrow))
+        if self.window().width() >= scaled(_WORDS_FROM_PX):
+            self.show_parts(f"Subscriptions  {count}", "")
+        else:
+            self.show_parts("" if self.topics == ALL_TOPICS else count, "switch")
         self.setAccessibleName(f"Subscriptions, {count}")
 
     def open(self) -> None:
@@ -229,11 +238,15 @@ class SubscriptionsButton(ToolButton):
         self.refresh()
 
     def _needs_topics(self, context: ActionContext) -> str:
-        return needs_connection(context) or ("" if self.monitor else "Only Helios gateways have subscriptions.")
+        if reason := needs_connection(context):
+            return reason
+        return "" if self.monitor else "Only Helios gateways have subscriptions."
 
     def _needs_switches(self, context: ActionContext) -> str:
+        if reason := self._needs_topics(context):
+            return reason
         monitor = self.monitor
-        return self._needs_topics(context) or (_RELAYED if monitor is not None and monitor.is_relayed else "")
+        return _RELAYED if monitor is not None and monitor.is_relayed else ""
 
 
 def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
@@ -245,24 +258,31 @@ def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
     rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)
     if rate_hz and types_of(topic) & PERIODIC_TYPES:
         return f"{amount_text(round(60 * rate_hz))} per minute"
+
     last_ns = max((_last_ns(topic, observer) for observer in observers), default=0)
     return f"last {rough_age_text(now_ns - last_ns)} ago" if last_ns else "no messages yet"
 
 
 def _last_ns(topic: Topic, observer: ObserverState) -> int:
-    """Some gateways never push a topic, but report the same data in a status or over REST."""
+    """Return when the last data of a topic arrived; 0 if there was none."""
+    if last_seen_ns := observer.traffic.topics[topic].last_seen_ns:
+        return last_seen_ns
+
+    # Some gateways never push a topic, but report the same data in a status or over REST.
     report = observer.report
-    found: Sourced[Any] | None = {
+    data_by_topic: dict[Topic, Sourced[Any] | None] = {
         Topic.STATUS: report.status,
         Topic.LATENCY: report.latency,
         Topic.UPTIME: report.uptime,
         Topic.SNAPSHOT: report.snapshot,
         Topic.CUSTOM_METRICS: report.metrics,
-    }.get(topic)
-    return observer.traffic.topics[topic].last_seen_ns or (0 if found is None else found.at_ns)
+    }
+    data = data_by_topic.get(topic)
+    return 0 if data is None else data.at_ns
 
 
 def _off_text(since_ns: int | None, now_ns: int, times: TimeStyle) -> str:
     if since_ns is None:
         return "off"
-    return f"off since {minute_text(since_ns, clock_style(times), with_day=now_ns - since_ns >= _DAY_NS)}"
+    has_day = now_ns - since_ns >= DAY_NS
+    return f"off since {minute_text(since_ns, clock_style(times), with_day=has_day)}"
