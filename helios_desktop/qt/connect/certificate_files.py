@@ -37,8 +37,10 @@ def absolute_path(text: str) -> str:
     Symbolic links are not resolved, because renewing a certificate can change their target.
     """
     text = text.strip()
+    if not text or "\0" in text:
+        return text
     # `Path.expanduser` raises an error for an unknown user.
-    return str(Path(os.path.expanduser(text)).absolute()) if text and "\0" not in text else text  # noqa: PTH111
+    return str(Path(os.path.expanduser(text)).absolute())  # noqa: PTH111
 
 
 def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNote:
@@ -53,18 +55,24 @@ def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNot
         content = _read(path)
     except _UnusableError as error:
         return FileNote(str(error), is_problem=True, is_unreadable=True)
-    found = read_pem(content)
-    if found is None:
-        return FileNote(f"{'A private key, not' if _KEY in content else 'Not'} a PEM certificate", is_problem=True)
-    if not is_client and (count := content.count(b"-----BEGIN CERTIFICATE")) > 1:
-        return FileNote(f"{count} certificates; the first is {found.subject}")
-    if found.expires_s < now_s:
-        return FileNote(f"{found.subject}, expired", is_problem=True)
-    if found.valid_from_s > now_s:
-        return FileNote(f"{found.subject}, not valid before {day_text(found.valid_from_s)}", is_problem=True)
-    if is_client and not found.is_for_clients:
-        return FileNote(f"{found.subject}, not for clients", is_problem=True)
-    return FileNote(f"{found.subject}, valid until {day_text(found.expires_s)}")
+
+    certificate = read_pem(content)
+    if certificate is None:
+        problem = "A private key, not a PEM certificate" if _KEY in content else "Not a PEM certificate"
+        return FileNote(problem, is_problem=True)
+
+    subject = certificate.subject
+    count = content.count(b"-----BEGIN CERTIFICATE")
+    if count > 1 and not is_client:
+        return FileNote(f"{count} certificates; the first is {subject}")
+
+    if certificate.expires_s < now_s:
+        return FileNote(f"{subject}, expired", is_problem=True)
+    if certificate.valid_from_s > now_s:
+        return FileNote(f"{subject}, not valid before {day_text(certificate.valid_from_s)}", is_problem=True)
+    if is_client and not certificate.is_for_clients:
+        return FileNote(f"{subject}, not for clients", is_problem=True)
+    return FileNote(f"{subject}, valid until {day_text(certificate.expires_s)}")
 
 
 def describe_key(path: str, cert_path: str) -> FileNote:
@@ -78,16 +86,19 @@ def describe_key(path: str, cert_path: str) -> FileNote:
     has_certificate = read_pem(certificate) is not None
     if not path and _KEY not in certificate:
         return FileNote("Needed for the client certificate" if has_certificate else "")
+
     try:
         content = _read(path) if path else certificate
     except _UnusableError as error:
         return FileNote(str(error), is_problem=True, is_unreadable=True)
+
     if _KEY not in content:
         return FileNote("Not a PEM private key", is_problem=True)
     if b"ENCRYPTED" in content:
         return FileNote("Encrypted: use a key without a passphrase", is_problem=True)
     if not has_certificate:
         return FileNote("A private key; it needs its certificate")
+
     try:
         Tls(cert_path, cert_path, path).load()  # with any CA file, the system's certificates are not read
     except TrustError:
@@ -108,7 +119,7 @@ def _read_if_possible(path: str) -> bytes:
 
 
 def _read(path: str) -> bytes:
-    """Only regular files: a pipe or a device could block the window."""
+    """Read a regular file. Others are refused, because a pipe or a device could block the window."""
     file = Path(path)
     try:
         file.stat()

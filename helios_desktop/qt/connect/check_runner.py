@@ -38,7 +38,7 @@ from helios_system.tasks import Tasks
 RunCheck = Callable[[ClusterCheck], Awaitable[None]]
 _INSET: Final = 16
 _INDENT: Final = 40
-"""From the edge to the text after a symbol."""
+"""The distance from the edge to the text after a symbol, in pixels."""
 _LONG_NAME: Final = "a-long-member-name"
 _SYMBOLS: Final[dict[Outcome | Role, str]] = {Outcome.OK: "check", Outcome.FAILED: "cross", Outcome.NOTE: "warning"}
 _SYMBOLS.update(ROLE_SYMBOLS.items())
@@ -73,7 +73,9 @@ class ConnectionTest(QWidget):
         self._task: asyncio.Task[None] | None = None
         self.check: ClusterCheck | None = None
         self.summary = CheckSummary("")
-        self.button, self.copy = make_button("", self._pressed), make_button("Copy details", self._copy_details)
+
+        self.button = make_button("", self._pressed)
+        self.copy = make_button("Copy details", self._copy_details)
         self.verdict = _VerdictBox()
         self.advice = make_note()
         self.use_ssh = ToolButton("Or use etcd over SSH, which needs no local files", "arrow")
@@ -81,6 +83,7 @@ class ConnectionTest(QWidget):
         self._members = vbox()
         self._members_title = make_label("Cluster", kind="heading")
         self._advice_title = make_label("What to do", kind="heading")
+
         self._build()
         self.clear()
 
@@ -92,7 +95,8 @@ class ConnectionTest(QWidget):
     def start(self, config: ClusterConfig) -> None:
         """Start to test the connection in a task, and cancel any earlier test. Needs the running event loop."""
         self.stop()
-        check = self.check = ClusterCheck(config, lambda: self._on_result(check))
+        check = ClusterCheck(config, lambda: self._on_result(check))
+        self.check = check
         self._task = self._tasks.start(self._run(check))
         self._on_result(check)
 
@@ -109,7 +113,8 @@ class ConnectionTest(QWidget):
 
     def _abandon(self, title: str) -> None:
         steps = self.summary.steps if self.is_running else ()
-        self._task = self.check = None
+        self._task = None
+        self.check = None
         self._show(CheckSummary(title, steps=steps))
 
     async def _run(self, check: ClusterCheck) -> None:
@@ -131,20 +136,24 @@ class ConnectionTest(QWidget):
     def _show(self, summary: CheckSummary) -> None:
         self.summary = summary
         has_verdict = summary.outcome is not None and not self.is_running
-        self.button.setText("Cancel test" if self.is_running else "Test again" if has_verdict else "Test connection")
+        if self.is_running:
+            self.button.setText("Cancel test")
+        elif has_verdict:
+            self.button.setText("Test again")
+        else:
+            self.button.setText("Test connection")
+        has_problem = summary.outcome is not Outcome.OK or any(row.note for row in summary.steps)
+        self.copy.setVisible(has_verdict and has_problem)
+
         self.verdict.show_summary(summary)
-        names = short_names(row.name for row in summary.members)
-        _fill(self._steps, summary.steps, None)
-        _fill(self._members, summary.members, names)
+        _fill(self._steps, summary.steps, names=None)
+        _fill(self._members, summary.members, names=short_names(row.name for row in summary.members))
+        self._members_title.setVisible(bool(summary.members))
+
         show_text(self.advice, summary.advice)
-        for widget, is_shown in (
-            (self.copy, has_verdict and (summary.outcome is not Outcome.OK or any(row.note for row in summary.steps))),
-            (self._members_title, summary.members),
-            (self._advice_title, summary.advice),
-            (self.advice, summary.advice),
-            (self.use_ssh, summary.offers_ssh),
-        ):
-            widget.setHidden(not is_shown)
+        self._advice_title.setVisible(bool(summary.advice))
+        self.advice.setVisible(bool(summary.advice))
+        self.use_ssh.setVisible(summary.offers_ssh)
         self.changed.emit()
 
     def _pressed(self) -> None:
@@ -160,10 +169,12 @@ class ConnectionTest(QWidget):
     def _build(self) -> None:
         self.setAccessibleName("Connection test")
         self.use_ssh.clicked.connect(self.ssh_requested)
+
         for title in (self._members_title, self._advice_title):
             title.setContentsMargins(_INSET, 14, _INSET, SPACE)
             title.setIndent(0)
         self.advice.setContentsMargins(_INSET, 0, _INSET, GAP)
+
         link = vbox(self.use_ssh, margins=(GAP, SPACE, 0, 0))
         column = vbox(
             self.verdict, self._steps, self._members_title, self._members, self._advice_title, self.advice, link, None
@@ -175,17 +186,19 @@ class ConnectionTest(QWidget):
 def _fill(column: QBoxLayout, rows: Sequence[SummaryRow], names: ShortNames | None) -> None:
     """Replace the rows. With `names` they are members, whose states are aligned."""
     while (item := column.takeAt(0)) is not None:
-        if (old := item.widget()) is not None:
-            old.hide()
-            old.deleteLater()
+        if (widget := item.widget()) is not None:
+            widget.hide()
+            widget.deleteLater()
+
     metrics = QFontMetricsF(ui_font())
 
     def fits(name: str) -> bool:
         return metrics.horizontalAdvance(name) <= metrics.horizontalAdvance(_LONG_NAME)
 
-    shown = [row.name if names is None else names.fit(row.name, fits) for row in rows]
-    for row, name in zip(rows, shown, strict=True):
-        column.addWidget(_ResultRow(row, name, max(map(metrics.horizontalAdvance, shown)) + GAP))
+    labels = [row.name if names is None else names.fit(row.name, fits) for row in rows]
+    name_px = max(map(metrics.horizontalAdvance, labels), default=0) + GAP
+    for row, label in zip(rows, labels, strict=True):
+        column.addWidget(_ResultRow(row, label, name_px))
         if row.note:
             note = make_note(row.note)
             note.setFont(ui_font(SMALL))
@@ -196,7 +209,11 @@ def _fill(column: QBoxLayout, rows: Sequence[SummaryRow], names: ShortNames | No
 def _mark_colour(mark: Outcome | Role, theme: Theme) -> QColor:
     if isinstance(mark, Role):
         return theme.role_colour(mark)
-    return {Outcome.FAILED: theme.critical, Outcome.NOTE: theme.warning}.get(mark, theme.text_secondary)
+    if mark is Outcome.FAILED:
+        return theme.critical
+    if mark is Outcome.NOTE:
+        return theme.warning
+    return theme.text_secondary
 
 
 class _ResultRow(QWidget):
@@ -209,10 +226,12 @@ class _ResultRow(QWidget):
         middle = Text("dim")
         end = make_label(row.end, kind="faint")
         self.setLayout(hbox(symbol, first, middle, end, margins=(_INSET, 6, _INSET, 6), grows=middle))
+
         symbol.display(_SYMBOLS[row.mark], _mark_colour(row.mark, theme_of(self)))
         first.display(name)
         first.setMinimumWidth(round(name_px) if row.middle else 0)
         middle.display(row.middle)
+
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         self.setAccessibleName(", ".join(filter(None, (row.name, row.middle, row.end))))
         show_tip(self, row.name if name != row.name else "")
@@ -236,9 +255,11 @@ class _VerdictBox(QFrame):
         outcome = summary.outcome
         if outcome is not None and summary.title != self.title.text():
             announce(self, f"{summary.title} {summary.detail}")
+
         show_text(self.title, summary.title)
         show_text(self.detail, summary.detail)
         self.detail.setVisible(bool(summary.detail))
+
         show_health(self, Health.CRITICAL if outcome is Outcome.FAILED else Health.HEALTHY)
         colour = theme.on_critical if outcome is Outcome.FAILED else _mark_colour(outcome or Outcome.OK, theme)
         self._symbol.display("" if outcome is None else _SYMBOLS[outcome], colour)

@@ -34,7 +34,7 @@ _PHRASES: Final = {
     CheckStep.MEMBER_STATUS: ("Status received", "No status received"),
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
-"""If a step passed, and if it failed. Without a phrase, a step that passed is only in the details."""
+"""The phrases for a step that passed, and that failed. Without a phrase, a step that passed is only in the details."""
 _TITLES: Final[dict[Cause | Diagnosis, str]] = {
     Diagnosis.SSH_SESSION_LIMIT: "sshd allows too few sessions",
     Cause.INTERCEPTED: "A proxy or web server responded",
@@ -42,7 +42,7 @@ _TITLES: Final[dict[Cause | Diagnosis, str]] = {
     Cause.SUDO: "SSH works, but sudo failed",
     Cause.NO_ETCD: "No etcd found",
 }
-"""For failures whose sentence is too long for a title."""
+"""The titles of the failures whose own sentence is too long for a title."""
 _TLS_PROBLEMS: Final = {
     Diagnosis.CLIENT_CERTIFICATE_EXPIRED: ("Client certificate expired", "cert_file"),
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: ("Client certificate required", "cert_file"),
@@ -161,136 +161,160 @@ def details_text(check: ClusterCheck) -> str:
 
 def _step_rows(check: ClusterCheck) -> tuple[SummaryRow, ...]:
     """Return a row for each step that has run so far, with the worst result of any server."""
-    rows = []
     # An encrypted address has more steps, and so determines their order.
     plain_last = sorted(check.results, key=lambda address: not address.is_encrypted)
-    for step in dict.fromkeys(step for address in plain_last for step in check_plan(address)):
-        found = {
+    steps = dict.fromkeys(step for address in plain_last for step in check_plan(address))
+
+    rows = []
+    for step in steps:
+        step_results = {
             address: result for address, results in check.results.items() for result in results if result.step is step
         }
-        if found and (row := _step_row(check, step, found)).name:
-            rows.append(row)
-    return tuple(rows)
+        if step_results:
+            rows.append(_step_row(check, step, step_results))
+    return tuple(row for row in rows if row.name)
 
 
-def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckResult]) -> SummaryRow:
-    ports = {address.port for address in found}
+def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, CheckResult]) -> SummaryRow:
+    ports = {address.port for address in results}
     if len(ports) > 1:
         port = "The port"
     elif min(ports):
         port = f"Port {min(ports)}"
     else:
         port = "The socket"
-    passed, failed = (phrase.format(port=port) for phrase in _PHRASES.get(step, ("", step_name(step))))
-    failures = {address: result for address, result in found.items() if result.outcome is Outcome.FAILED}
-    good = len(found) - len(failures)
+    passed_text, failed_text = (phrase.format(port=port) for phrase in _PHRASES.get(step, ("", step_name(step))))
+
+    failures = {address: result for address, result in results.items() if result.outcome is Outcome.FAILED}
+    passed_count = len(results) - len(failures)
     total = len(check.results)
-    count = f"{good} of {total} hosts" if total > 1 else ""
+    hosts_text = f"{passed_count} of {total} hosts" if total > 1 else ""
     if failures:
-        address, first = next(iter(failures.items()))
+        address, failure = next(iter(failures.items()))
         # The verdict explains the failure that keeps the dialog open.
-        is_tolerated = check.is_ready or first.cause in POLLED_INSTEAD
-        note = _note(address, first, total) if is_tolerated else ""
-        if good:
-            return SummaryRow(Outcome.NOTE, passed or step_name(step), count, note=note)
-        return SummaryRow(Outcome.NOTE if is_tolerated else Outcome.FAILED, failed, note=note)
+        is_tolerated = check.is_ready or failure.cause in POLLED_INSTEAD
+        note = _note(address, failure, with_address=total > 1) if is_tolerated else ""
+        if passed_count:
+            return SummaryRow(Outcome.NOTE, passed_text or step_name(step), hosts_text, note=note)
+        return SummaryRow(Outcome.NOTE if is_tolerated else Outcome.FAILED, failed_text, note=note)
+
+    noted_addresses = [address for address, result in results.items() if result.outcome is Outcome.NOTE]
     # The note of a status is about the cluster's health, which the verdict has.
-    notes = [item for item in found.items() if item[1].outcome is Outcome.NOTE and step is not CheckStep.MEMBER_STATUS]
-    if notes:
-        return SummaryRow(Outcome.NOTE, step_name(step), note=_note(*notes[0], 1 if len(notes) == total else total))
+    if noted_addresses and step is not CheckStep.MEMBER_STATUS:
+        address = noted_addresses[0]
+        note = _note(address, results[address], with_address=len(noted_addresses) < total)
+        return SummaryRow(Outcome.NOTE, step_name(step), note=note)
+
     if step is CheckStep.CLIENT_CERTIFICATE and not check.config.tls.cert_file:
-        passed = "No client certificate is needed"
-    brief = min(result.brief for result in found.values())
-    if count and (good < total or step in {CheckStep.ADDRESS, CheckStep.SSH_LOGIN}):
-        brief = count
-    return SummaryRow(
-        Outcome.OK, passed, brief or latency_text(round(1000 * max(result.took_s for result in found.values())))
-    )
+        passed_text = "No client certificate is needed"
+    if hosts_text and (passed_count < total or step in {CheckStep.ADDRESS, CheckStep.SSH_LOGIN}):
+        return SummaryRow(Outcome.OK, passed_text, hosts_text)
+
+    brief = min(result.brief for result in results.values())
+    slowest_s = max(result.took_s for result in results.values())
+    return SummaryRow(Outcome.OK, passed_text, brief or latency_text(round(1000 * slowest_s)))
 
 
-def _note(address: Address, result: CheckResult, servers: int) -> str:
-    return f"{f'{address.name}: ' if servers > 1 else ''}{result.text} {_advice(result, address)}".rstrip()
+def _note(address: Address, result: CheckResult, *, with_address: bool) -> str:
+    prefix = f"{address.name}: " if with_address else ""
+    return f"{prefix}{result.text} {_advice(result, address)}".rstrip()
 
 
 def _ready(check: ClusterCheck) -> CheckSummary:
     state = check.state
     if state is None or not state.members:
         return CheckSummary("Ready to connect", outcome=Outcome.OK)
-    health = state.health
+
     total = len(state.members)
     responding = len(responding_members(state))
     if responding >= total:
         members = f"all {total} {state.noun}s respond" if total > 1 else f"its only {state.noun} responds"
     else:
         members = f"{responding} of {total} {state.noun}s responded to the test"
-        if not state.lists_servers and (not_asked := total - len(state.observers)) > 0:
+        not_asked = total - len(state.observers)
+        if not_asked > 0 and not state.lists_servers:
             members += f"; {not_asked} {'was' if not_asked == 1 else 'were'} not asked"
+
+    health = state.health
     if health.level is Health.HEALTHY:
         detail = f"The cluster is healthy, and {members}."
     elif health.level is Health.UNKNOWN:
         detail = as_sentence(members)  # a monitor can need longer than this test for a verdict
+    elif health.level is Health.CRITICAL:
+        detail = f"{health.headline}. {health.writes_text}"
     else:
-        detail = (
-            f"{health.headline}. {health.writes_text}" if health.level is Health.CRITICAL else f"{health.headline}."
-        )
+        detail = f"{health.headline}."
+
     is_fine = health.level in {Health.HEALTHY, Health.UNKNOWN} and not check.failures
     return CheckSummary("Ready to connect", detail, Outcome.OK if is_fine else Outcome.NOTE)
 
 
 def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
     versions = responding_members(state)
-    for member in sorted(
-        state.health.members.values(), key=lambda member: (member.role is not Role.LEADER, name_order(member.id))
-    ):
+    members = state.health.members.values()
+    for member in sorted(members, key=lambda member: (member.role is not Role.LEADER, name_order(member.id))):
         version = versions.get(member.id, "")
+        if version and state.server == "member":
+            version = f"etcd {version}"
+
         mark = Outcome.FAILED if member.is_lost else member.role
-        text = (
-            member.label or member.other_role or (member.reachability if member.is_lost else member.role).capitalize()
-        )
-        yield SummaryRow(mark, member.id, f"etcd {version}" if version and state.server == "member" else version, text)
-
-
-def _short_title(failure: CheckResult, title: str) -> str:
-    return _TITLES.get(failure.diagnosis) or _TITLES.get(failure.cause, title)
+        status = member.reachability if member.is_lost else member.role
+        yield SummaryRow(mark, member.id, end=version, middle=member.label or member.other_role or status.capitalize())
 
 
 def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
+    """Return the verdict about the first server that failed."""
     config = check.config
     address, failure = next(iter(check.failures.items()))
-    title = failure.title or f"{step_name(failure.step)} check failed"
-    rest = failure.reason.removeprefix(f"{address.host_and_port}: ")
-    is_prose = rest.partition(" ")[0].isalpha()  # otherwise it may begin with the name of a host or user
-    detail = as_sentence(rest, "" if is_prose else rest) if rest else ""
-    detail = detail if failure.title else failure.text
-    same = [other.name for other, result in check.failures.items() if result.cause is failure.cause]
-    if len(same) < len(check.results) and failure.cause is not Cause.BAD_CREDENTIALS:
-        detail = f"At {members_text(same)}. {detail}".rstrip()
-    is_at_jump_host = any(
-        re.search(rf"host(name)? {re.escape(address.host)}[: ]", rest) for address in config.jump_hosts
-    )
-    field = "jump_host" if is_at_jump_host else _field_of(failure, address)
-    title = "Jump host does not respond" if is_at_jump_host else _short_title(failure, title)
+    reason = failure.reason.removeprefix(f"{address.host_and_port}: ")
+
+    if any(re.search(rf"host(name)? {re.escape(jump.host)}[: ]", reason) for jump in config.jump_hosts):
+        title = "Jump host does not respond"
+        field = "jump_host"
+    else:
+        short_title = _TITLES.get(failure.diagnosis) or _TITLES.get(failure.cause)
+        title = short_title or failure.title or f"{step_name(failure.step)} check failed"
+        field = _field_of(failure, address)
+
+    detail = _failure_detail(check, failure, reason)
     summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure, address), field=field)
-    if summary.field in {"username", "password"} and config.credentials.is_anonymous:
-        if failure.cause is Cause.BAD_CREDENTIALS:
-            user = "an administrator, or a token" if accepts_tokens(config.addresses) else "an etcd user"
-            detail = "Authentication is enabled there."
-            advice = f"Enter the username and the password of {user}."
-            return replace(summary, title="Login required", detail=detail, advice=advice, field="username")
-    elif summary.field == "password" and not config.credentials.has_login:
+
+    if field == "password" and config.credentials.is_anonymous:
+        user = "an administrator, or a token" if accepts_tokens(config.addresses) else "an etcd user"
+        detail = "Authentication is enabled there."
+        advice = f"Enter the username and the password of {user}."
+        return replace(summary, title="Login required", detail=detail, advice=advice, field="username")
+    if field == "password" and not config.credentials.has_login:
         return replace(summary, field="token")
     if failure.cause is not Cause.TLS:
         return summary
+
     tls_title, _field = _TLS_PROBLEMS.get(failure.diagnosis, ("", ""))
-    uses_files = summary.field in {"ca_file", "cert_file"}
-    offers_ssh = uses_files and not (address.is_helios or address.is_ssh)
+    offers_ssh = field in {"ca_file", "cert_file"} and not (address.is_helios or address.is_ssh)
     summary = replace(summary, title=tls_title or title, offers_ssh=offers_ssh)
+
     certificate = client_certificate(config.tls) if failure.diagnosis is Diagnosis.CLIENT_CERTIFICATE_EXPIRED else None
     if certificate is None:
         return summary
-    ago = age_text(now_ns - certificate.expires_s * NS)
-    detail = f"It was valid until {day_text(certificate.expires_s)}, {ago} ago."
+    age = age_text(now_ns - certificate.expires_s * NS)
+    detail = f"It was valid until {day_text(certificate.expires_s)}, {age} ago."
     return replace(summary, detail=detail, advice="Renew it, then copy the new certificate and key to this machine.")
+
+
+def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
+    """Return the sentence below the title. It names the servers if only some of them failed in this way."""
+    if not failure.title:
+        detail = failure.text
+    elif reason:
+        is_prose = reason.partition(" ")[0].isalpha()  # otherwise it may begin with the name of a host or user
+        detail = as_sentence(reason, "" if is_prose else reason)
+    else:
+        detail = ""
+
+    servers = [address.name for address, result in check.failures.items() if result.cause is failure.cause]
+    if len(servers) < len(check.results) and failure.cause is not Cause.BAD_CREDENTIALS:
+        return f"At {members_text(servers)}. {detail}".rstrip()
+    return detail
 
 
 def _field_of(failure: CheckResult, address: Address) -> str:
@@ -310,8 +334,13 @@ def _field_of(failure: CheckResult, address: Address) -> str:
 
 def _advice(result: CheckResult, address: Address) -> str:
     """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
-    if (result.step, result.outcome, result.diagnosis) == (CheckStep.METRICS, Outcome.NOTE, Diagnosis.NONE):
+    if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE and result.diagnosis is Diagnosis.NONE:
         step = "Start" if address.is_ssh else "Choose etcd over SSH, or start"
         return f"{step} etcd with --listen-metrics-urls and specify that port as the metrics port."
-    own = _ADVICE_BY_CAUSE.get(result.cause) if result.diagnosis is Diagnosis.NONE else _ADVICE.get(result.diagnosis)
-    return re.sub(r"`([^`]*)`", r"“\1”", own if own and result.title else result.advice)
+
+    if result.diagnosis is Diagnosis.NONE:
+        own_advice = _ADVICE_BY_CAUSE.get(result.cause)
+    else:
+        own_advice = _ADVICE.get(result.diagnosis)
+    advice = own_advice if own_advice and result.title else result.advice
+    return re.sub(r"`([^`]*)`", r"“\1”", advice)

@@ -19,6 +19,7 @@ class CompareDialog(ModalDialog):
         super().__init__("Compare data", parent, NARROW)
         self._monitor = monitor
         self._tasks = tasks
+
         self.text = make_label(
             "Each member in turn reads its whole database to compute a hash of all data at one revision. "
             "This can take minutes, and slows the members down meanwhile. It is repeated to confirm a "
@@ -26,14 +27,15 @@ class CompareDialog(ModalDialog):
         )
         self.text.setWordWrap(True)
         self.compare = make_button("Compare", self._start)
+
         self.body.addWidget(self.text)
         self.add_buttons(make_button("Close", self.reject), self.compare, takes_enter=False)
 
     def _start(self) -> None:
         self.compare.setEnabled(False)
         self.text.setText("Comparing…")
-        comparing = self._tasks.start(self._compare())
-        self.finished.connect(comparing.cancel)
+        task = self._tasks.start(self._compare())
+        self.finished.connect(task.cancel)
 
     async def _compare(self) -> None:
         result = await self._monitor.compare_data()

@@ -1,7 +1,7 @@
 """Opens the connection that the user chose, asks for what is missing, and changes the one that is open."""
 
 import dataclasses
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
@@ -69,54 +69,61 @@ class ConnectController:
         self._show_busy = show_busy
         self._list_saved_clusters = list_saved_clusters
         self._refresh = refresh
+
         self._is_busy = False
-        self._next: Command | None = None
+        self._queued_command: Command | None = None
         self.questions = Questions(window)
 
-    def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions that open the demo, a cluster or log files, and those on the shown connection."""
-        synonyms = "etcd logs journalctl import past incident"
-        logs = Action("cluster.logs", "Open lo&g files…", self.ask_for_logs, MenuSection.RECORDINGS, synonyms=synonyms)
-        return (
-            Action(
-                id="cluster.demo",
-                title="Try the &demo cluster",
-                run=self.start_demo,
-                place=MenuSection.CLUSTERS,
-                keys="Ctrl+D",
-                synonyms="simulation example",
-            ),
-            Action(
-                id="cluster.connect",
-                title="&Connect to a cluster…",
-                run=self.ask,
-                place=MenuSection.CONNECT,
-                keys="Ctrl+N",
-                synonyms="add new login url",
-            ),
-            *(() if file_source() is None else (logs,)),
-            Action(
-                id="cluster.reconnect",
-                title="&Reconnect now",
-                run=self.reconnect,
-                place=MenuSection.CONNECTION,
-                keys="Ctrl+R",
-                needs=needs_connection,
-                synonyms="retry refresh",
-            ),
-            Action(
-                "cluster.disconnect", "Disco&nnect", self.disconnect, MenuSection.CONNECTION, needs=needs_connection
-            ),
-            Action(
-                "cluster.compare_data",
-                "Com&pare data of all members…",
-                self.compare_data,
-                MenuSection.CONNECTION,
-                tip="Each member reads its whole database for that.",
-                needs=needs_data_hashes,
-                synonyms="hash corrupt corruption checksum inconsistent",
-            ),
+    def create_actions(self) -> Iterator[Action]:
+        """Yield the actions that open the demo, a cluster or log files, and those on the shown connection."""
+        yield Action(
+            "cluster.demo",
+            "Try the &demo cluster",
+            self.start_demo,
+            MenuSection.CLUSTERS,
+            keys="Ctrl+D",
+            synonyms="simulation example",
         )
+        yield Action(
+            "cluster.connect",
+            "&Connect to a cluster…",
+            self.ask,
+            MenuSection.CONNECT,
+            keys="Ctrl+N",
+            synonyms="add new login url",
+        )
+        if file_source() is not None:
+            yield Action(
+                "cluster.logs",
+                "Open lo&g files…",
+                self.ask_for_logs,
+                MenuSection.RECORDINGS,
+                synonyms="etcd logs journalctl import past incident",
+            )
+
+        yield Action(
+            "cluster.reconnect",
+            "&Reconnect now",
+            self.reconnect,
+            MenuSection.CONNECTION,
+            keys="Ctrl+R",
+            needs=needs_connection,
+            synonyms="retry refresh",
+        )
+        yield Action(
+            "cluster.disconnect", "Disco&nnect", self.disconnect, MenuSection.CONNECTION, needs=needs_connection
+        )
+        yield Action(
+            "cluster.compare_data",
+            "Com&pare data of all members…",
+            self.compare_data,
+            MenuSection.CONNECTION,
+            tip="Each member reads its whole database for that.",
+            needs=needs_data_hashes,
+            synonyms="hash corrupt corruption checksum inconsistent",
+        )
+
+    # Commands
 
     def start_demo(self) -> None:
         """Start the demo cluster in a task, and show it. Ignored while another command of this controller runs."""
@@ -136,8 +143,8 @@ class ConnectController:
         Return without waiting. If another command of this controller runs, the dialog opens after that command.
         """
         reason = "This address came from a link. Sign in only if you trust this server."
-        known = SavedCluster(id="", name="", addresses=(address,))
-        self._start(partial(self._ask_and_connect, known, reason), can_wait=True)
+        cluster = SavedCluster(id="", name="", addresses=(address,))
+        self._start(partial(self._ask_and_connect, cluster, reason), can_wait=True)
 
     def open_saved(self, saved_cluster: SavedCluster) -> None:
         """Connect to a saved cluster in a task. Ask for the password or token if a required one is not stored.
@@ -214,6 +221,8 @@ class ConnectController:
         """Open the dialog that edits and saves a cluster without connecting to it. Return without waiting."""
         self._start(partial(self._edit, saved_cluster))
 
+    # Running a command
+
     def _start(self, command: Command, *, can_wait: bool = False) -> None:
         """Run one command at a time. A second click is ignored, but a request from outside the window waits."""
         if not self._is_busy:
@@ -221,7 +230,7 @@ class ConnectController:
             self._show_busy(True)
             self._tasks.start(self._run(command))
         elif can_wait:
-            self._next = command
+            self._queued_command = command
 
     async def _run(self, command: Command) -> None:
         try:
@@ -231,18 +240,21 @@ class ConnectController:
         finally:
             self._is_busy = False
             self._show_busy(False)
-        if (waiting := self._next) is not None:
-            self._next = None
-            self._start(waiting)
+
+        if (next_command := self._queued_command) is not None:
+            self._queued_command = None
+            self._start(next_command)
 
     async def _open(self, saved_cluster: SavedCluster) -> None:
         credentials = await load_credentials(saved_cluster, self._host.secrets)
         if credentials is None and self._host.secrets.is_persistent:
             await self._ask_and_connect(saved_cluster)  # which saves the password
             return
+
         credentials = credentials or await ask_for_password(saved_cluster, self.questions.ask)
         if credentials is None:
             return
+
         try:
             config = make_config(saved_cluster, credentials)
         except TargetError as error:
@@ -251,15 +263,18 @@ class ConnectController:
             await self._host.connect(config)
 
     async def _change_gateways(self, config: ClusterConfig, added: str, dropped: str) -> None:
-        known = self._saved_cluster_of(config)
-        addresses = parse_addresses("\n".join(known.addresses)) + (() if dropped else parse_addresses(added))
-        kept = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
-        saved_cluster = replace(known, addresses=tuple(kept))
-        changed = make_config(saved_cluster, config.credentials)
+        old_cluster = self._saved_cluster_of(config)
+        addresses = parse_addresses("\n".join(old_cluster.addresses))
+        if not dropped:
+            addresses += parse_addresses(added)
+        new_addresses = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
+
+        saved_cluster = replace(old_cluster, addresses=tuple(new_addresses))
+        new_config = make_config(saved_cluster, config.credentials)
         if saved_cluster.id:
             self._host.saved_clusters.save(saved_cluster)
             self._list_saved_clusters()
-        await self._host.connect(dataclasses.replace(changed, read_credentials=config.read_credentials))
+        await self._host.connect(dataclasses.replace(new_config, read_credentials=config.read_credentials))
 
     async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> None:
         for saved_cluster in saved_clusters:
@@ -274,7 +289,7 @@ class ConnectController:
         begins_history: bool = False,
     ) -> None:
         answer = await self._run_dialog(known, reason, logs=logs)
-        while isinstance(answer, tuple):
+        while isinstance(answer, tuple):  # the paths of log files
             try:
                 await self._host.open_recording(*answer)
             except RecordingError as error:
@@ -284,10 +299,11 @@ class ConnectController:
                 return
         if answer is None:
             return
-        if answer.saved_id and (
-            unsaved_cluster(answer.config).needs_secret or (known is not None and known.needs_secret)
-        ):
+
+        had_secret = known is not None and known.needs_secret
+        if answer.saved_id and (unsaved_cluster(answer.config).needs_secret or had_secret):
             await self._store_secrets(answer.saved_id, answer.config.credentials)
+
         begins_history = begins_history and bool(answer.config.saved_id)
         await self._host.connect(dataclasses.replace(answer.config, begins_history=begins_history))
 
@@ -307,11 +323,14 @@ class ConnectController:
         answer = await self._run_dialog(saved_cluster, only_saves=True)
         if not isinstance(answer, Answer):
             return
-        typed = answer.config.credentials
+
+        credentials = answer.config.credentials
         has_dropped_login = saved_cluster.needs_secret and not unsaved_cluster(answer.config).needs_secret
-        if answer.saved_id and (typed.password or typed.token or has_dropped_login):
-            await self._store_secrets(answer.saved_id, typed)
+        if answer.saved_id and (credentials.password or credentials.token or has_dropped_login):
+            await self._store_secrets(answer.saved_id, credentials)
         self._list_saved_clusters()
+
+    # The Connect dialog
 
     async def _run_dialog(
         self,
@@ -335,19 +354,17 @@ class ConnectController:
         if logs is not None:
             dialog.choose_logs(logs, reason)
         self._tasks.start(self._show_secret_store(dialog))
+
         try:
-            chosen = dialog.logs.paths if await show_dialog(dialog) and dialog.has_logs else None
+            is_accepted = await show_dialog(dialog)
+            return dialog.logs.paths if is_accepted and dialog.has_logs else dialog.answer
         finally:
             dialog.deleteLater()
-            if (
-                dialog.answer is None
-                or only_saves
-                or not any(address.is_ssh for address in dialog.answer.config.addresses)
-            ):
-                await logins.aclose()
-            else:
+            uses_ssh = dialog.answer is not None and any(address.is_ssh for address in dialog.answer.config.addresses)
+            if uses_ssh and not only_saves:
                 self._tasks.start(release_logins_later(logins))
-        return chosen or dialog.answer
+            else:
+                await logins.aclose()
 
     async def _check(self, logins: AsyncExitStack, check: ClusterCheck) -> None:
         """Run a test whose SSH logins stay in `logins`, so that no later test or connection asks again."""
@@ -364,7 +381,7 @@ class ConnectController:
 
     def _saved_cluster_of(self, config: ClusterConfig) -> SavedCluster:
         try:
-            known = self._host.saved_clusters.by_id(config.saved_id)
+            saved_cluster = self._host.saved_clusters.by_id(config.saved_id)
         except SavedClusterError:
-            known = None
-        return known or unsaved_cluster(config)
+            saved_cluster = None
+        return saved_cluster or unsaved_cluster(config)

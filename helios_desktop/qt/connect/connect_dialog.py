@@ -71,22 +71,29 @@ class ConnectDialog(ModalDialog):
     ) -> None:
         super().__init__("Edit a saved cluster" if only_saves else "Connect to a cluster", parent, height=_HEIGHT)
         self._saved_clusters = saved_clusters
-        self._known = known
+        self._original = known
         self._only_saves = only_saves
         self._is_connecting = False
         """Whether the dialog closes as soon as the running test allows it."""
         self.answer: Answer | None = None
+
         self.reason = make_note(reason, kind="problem")
         self.form = ConnectForm(known, only_saves=only_saves)
         self.test = ConnectionTest(tasks, run_check)
         self.logs = LogFiles()
+        self._cluster_page = QWidget()
         self._pages = QStackedLayout()
         self.accept_button = make_button("", self.accept)
         self._fields = scroll_area(self.form)
         self._build()
         self._on_test_change()
-        if known is not None and not only_saves and (known.username or self.form.choice is GATEWAY):
-            self.form.focus_row("password" if known.username else "username")
+
+        if known is None or only_saves:
+            self.form.address.setFocus()
+        elif known.username:
+            self.form.focus_row("password")
+        elif self.form.choice is GATEWAY:
+            self.form.focus_row("username")
         else:
             self.form.address.setFocus()
 
@@ -104,10 +111,11 @@ class ConnectDialog(ModalDialog):
             self.logs.show_error(problem)
 
     def _show_page(self, choice: DialogChoice) -> None:
-        if (choice is LOGS) != self.has_logs:
-            self._pages.setCurrentIndex(int(choice is LOGS))
+        wants_logs = choice is LOGS
+        if wants_logs != self.has_logs:
+            self._pages.setCurrentWidget(self.logs if wants_logs else self._cluster_page)
             self.test.clear()
-            self.test.button.setVisible(choice is not LOGS)
+            self.test.button.setVisible(not wants_logs)
             self._on_test_change()
 
     def show_secret_store(self, message: str, *, is_persistent: bool) -> None:
@@ -120,6 +128,8 @@ class ConnectDialog(ModalDialog):
         show_tip(self.form.keep, message)
         self.form.keep.setText("Remember password" if is_persistent else "Remember password for this session")
 
+    # Testing and accepting
+
     def accept(self) -> None:
         """Test the connection unless it has been tested, and accept the dialog once the test has passed.
 
@@ -128,11 +138,12 @@ class ConnectDialog(ModalDialog):
         that is edited with `only_saves`, are accepted without a test.
         """
         check = self.test.check
+        is_ready = check is not None and check.is_ready
         if self.has_logs and self.logs.paths:
             super().accept()
         elif self.has_logs:
             self.logs.show_error("Add at least one file or folder.")
-        elif self._only_saves or (check is not None and (check.is_ready or self._may_connect_anyway)):
+        elif self._only_saves or is_ready or self._may_connect_anyway:
             self._finish()
         elif check is not None and not self.test.is_running and self._was_refused(check):
             message = "This login was just refused. Change it, or choose Test again."
@@ -159,13 +170,18 @@ class ConnectDialog(ModalDialog):
         test = self.test
         is_ready = test.check is not None and test.check.is_ready
         should_finish = self._is_connecting and is_ready
-        self._is_connecting &= test.is_running and not is_ready
-        if self._only_saves or self.has_logs:
-            self.accept_button.setText("Save" if self._only_saves else "Open")
+        if is_ready or not test.is_running:
+            self._is_connecting = False
+
+        if self._only_saves:
+            self.accept_button.setText("Save")
+        elif self.has_logs:
+            self.accept_button.setText("Open")
         elif self._may_connect_anyway:
             self.accept_button.setText("Connect now" if test.is_running else "Connect anyway")
         else:
             self.accept_button.setText("Connecting…" if self._is_connecting else "Connect")
+
         if should_finish:
             self._finish()
         elif test.summary.field:
@@ -180,14 +196,16 @@ class ConnectDialog(ModalDialog):
         if self._only_saves and not saved_cluster.name:
             self.form.show_error("name", "Enter a name for the saved cluster.")
             return
+
         if saved_cluster.name:
             try:
                 self._saved_clusters.save(saved_cluster)
             except SavedClusterError as error:
                 self.form.show_error("name", str(error))
                 return
-        keeps = self.form.keep.isChecked() and bool(saved_cluster.name)
-        self.answer = Answer(config, saved_cluster.id if keeps else "")
+
+        keeps_secrets = self.form.keep.isChecked() and bool(saved_cluster.name)
+        self.answer = Answer(config, saved_cluster.id if keeps_secrets else "")
         super().accept()
 
     def _start_test(self) -> None:
@@ -195,12 +213,15 @@ class ConnectDialog(ModalDialog):
         config = self._config(self._saved_cluster())
         if config is None:
             return
+
         credentials = config.credentials
         if self._only_saves and credentials.username and not credentials.password:
             message = "To test the connection, enter the password or a token. The saved one is not used here."
             self.form.show_error("password", message)
         else:
             self.test.start(config)
+
+    # Reading the form
 
     def _config(self, saved_cluster: SavedCluster) -> ClusterConfig | None:
         """Return the configuration that was entered; None if there is a mistake, which is then shown."""
@@ -212,15 +233,17 @@ class ConnectDialog(ModalDialog):
 
     def _saved_cluster(self) -> SavedCluster:
         name = self.form.name.text().strip()
-        known = self._known
+        original = self._original
+        saved_id = ""
         # Connecting under another name creates a new saved cluster; editing the name does not.
-        is_known = known is not None and bool(known.id) and (self._only_saves or known.name == name)
-        saved_id = known.id if known is not None and is_known else ""
+        if original is not None and (self._only_saves or original.name == name):
+            saved_id = original.id
         if name and not saved_id:
             saved_id = self._new_id(name)
-        if known is not None and known.id == saved_id:
-            return self.form.read(known)
-        topics = ALL_TOPICS if known is None else known.topics
+
+        if original is not None and original.id == saved_id:
+            return self.form.read(original)
+        topics = ALL_TOPICS if original is None else original.topics
         return self.form.read(SavedCluster(id=saved_id, name=name, addresses=("",), topics=topics))
 
     def _new_id(self, name: str) -> str:
@@ -229,11 +252,14 @@ class ConnectDialog(ModalDialog):
         except SavedClusterError:
             return ""  # `save` reports a broken file
 
+    # Widgets
+
     def _use_ssh(self) -> None:
-        """Continue with the machines of the endpoints."""
+        """Switch to SSH, with the hosts of the addresses that were tested."""
         check = self.test.check
-        hosts = () if check is None else (address.server_name for address in check.config.addresses)
-        self.form.address.setText("\n".join(f"[{host}]" if ":" in host else host for host in dict.fromkeys(hosts)))
+        addresses = () if check is None else check.config.addresses
+        hosts = dict.fromkeys(address.server_name for address in addresses)
+        self.form.address.setText("\n".join(f"[{host}]" if ":" in host else host for host in hosts))
         self.form.choose(ssh_choice(self.form.choice))
         self.form.focus_row("address")
 
@@ -243,9 +269,9 @@ class ConnectDialog(ModalDialog):
 
     def _build(self) -> None:
         self._fields.setFixedWidth(LABEL_PX + FIELD_PX + PADDING - PAD + 4)
-        connecting = QWidget()
         results = scroll_area(self.test)
-        connecting.setLayout(hbox(self._fields, results, gap=PAD - 4, grows=results))
+        self._cluster_page.setLayout(hbox(self._fields, results, gap=PAD - 4, grows=results))
+
         self.body.setContentsMargins(PADDING, PADDING, PADDING, 0)
         self.body.setSpacing(0)
         self.body.addWidget(self.reason)
@@ -254,10 +280,12 @@ class ConnectDialog(ModalDialog):
         self.body.addWidget(self.form.choices)
         self.body.addSpacing(PADDING)
         self.body.addLayout(self._pages, 1)
-        self._pages.addWidget(connecting)
+        self._pages.addWidget(self._cluster_page)
         self._pages.addWidget(self.logs)
+
         cancel = make_button("Cancel", self.reject)
         self.add_buttons(cancel, self.accept_button, left=(self.test.button, self.test.copy))
+
         self.finished.connect(self.test.stop)
         self.form.choices.chosen.connect(self._show_page)
         self.form.changed.connect(self.test.clear)

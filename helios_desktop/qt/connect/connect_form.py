@@ -17,13 +17,13 @@ from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, LOGS, Co
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
 from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
-from helios_desktop.qt.connect.targets import plain_text_warning
+from helios_desktop.qt.connect.targets import plain_text_warning, unencrypted_hosts
 from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton, make_button
@@ -34,9 +34,10 @@ from helios_desktop.qt.widgets.labels import show_tip
 _PORT: Final = QRegularExpression("[0-9]{0,5}")
 _LABEL_ROWS: Final = ("environment", "label")
 _FILE_FILTERS: Final = ("PEM files (*.pem *.crt *.cer *.key)", "All files (*)")
+_LOCAL_FILES: Final = "Files on this machine"
 _CERTIFICATES: Final = {
     "Find automatically": "They stay on the hosts, and are read with sudo if necessary. Nothing is installed there.",
-    "Files on this machine": "SSH then only forwards the port, and needs no sudo.",
+    _LOCAL_FILES: "SSH then only forwards the port, and needs no sudo.",
 }
 
 
@@ -60,20 +61,36 @@ class ConnectForm(QWidget):
     def __init__(self, known: SavedCluster | None, *, only_saves: bool) -> None:
         super().__init__()
         self._only_saves = only_saves
-        self.choice = self._chosen = self._guessed = GATEWAY
+        self.choice = GATEWAY
+        self._user_choice = GATEWAY  # what the user has clicked or saved
+        self._last_guess = GATEWAY  # what the address looks like
         self._asks_plain_text = False
         self._order: list[str] = []
-        self.choices = ChoiceBar(CHOICES if only_saves or file_source() is None else (*CHOICES, LOGS))
+
+        offers_logs = not only_saves and file_source() is not None
+        self.choices = ChoiceBar((*CHOICES, LOGS) if offers_logs else CHOICES)
         self.address = AddressField()
-        self.username, self.password, self.token, self.name = (QLineEdit() for _number in range(4))
-        self.ca_file, self.cert_file, self.key_file = (QLineEdit() for _name in FILES)
-        self.jump_host, self.server_name, self.metrics_port, self.label = (QLineEdit() for _number in range(4))
-        self.certificates = QComboBox()
+        self.jump_host = QLineEdit()
+        self.metrics_port = QLineEdit()
+
+        self.username = QLineEdit()
+        self.password = QLineEdit()
+        self.token = QLineEdit()
         self.plain_text = QCheckBox("Allow an unencrypted connection")
+
+        self.certificates = QComboBox()
+        self.ca_file = QLineEdit()
+        self.cert_file = QLineEdit()
+        self.key_file = QLineEdit()
+        self.server_name = QLineEdit()
         self.skips_verify = QCheckBox("Accept any certificate (insecure)")
+
+        self.name = QLineEdit()
         self.keep = QCheckBox("Remember password")
         self.environment = Segments({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
+        self.label = QLineEdit()
         self.colour = ColourButton()
+
         self.more = ToolButton()
         self._more_row = QWidget()
         self.rows = self._make_rows()
@@ -85,8 +102,8 @@ class ConnectForm(QWidget):
 
     def choose(self, choice: ConnectChoice) -> None:
         """Select the kind of connection and update the fields, as if the user had clicked `choice` in `choices`."""
-        self._chosen = choice
-        self._guessed = guess_choice(self.address.text(), choice)
+        self._user_choice = choice
+        self._last_guess = guess_choice(self.address.text(), choice)
         if choice is not self.choice:
             self._set_choice(choice)
             self._on_change()
@@ -116,7 +133,9 @@ class ConnectForm(QWidget):
         username = self.username.text().strip()
         password = self.password.text()
         token = clean_token(self._text("token"))
-        return Credentials(username if password or not token else "", password, token, is_typed=True)
+        if token and not password:
+            username = ""
+        return Credentials(username, password, token, is_typed=True)
 
     def show_error(self, name: str, message: str) -> None:
         """Show a mistake below a field until the next change, and focus the field.
@@ -127,11 +146,13 @@ class ConnectForm(QWidget):
         """
         if name == "files":
             notes = self._describe_files()
-            name = next(
-                (file_field for file_field in FILES if notes[file_field].is_problem),
-                "key_file" if self._text("cert_file") else FILES[0],
-            )
-            message = notes[name].text if notes[name].is_problem else message
+            bad_files = [file for file in FILES if notes[file].is_problem]
+            if bad_files:
+                name = bad_files[0]
+                message = notes[name].text
+            else:
+                name = "key_file" if self._text("cert_file") else "ca_file"
+
         self.focus_row(name)
         self.rows[name].show_note(message, is_problem=True)
         announce(self, message)
@@ -143,25 +164,34 @@ class ConnectForm(QWidget):
         elif name in self._more_rows():
             self.more.setChecked(True)
         self._arrange()
+
         row = self.rows[name if name in self._order else "address"]
         row.field.setFocus()
         if isinstance(row.field, QLineEdit):
             row.field.selectAll()
         self.revealed.emit(row)
 
+    # The rows that apply, and their values
+
     def _set_choice(self, choice: ConnectChoice) -> None:
-        """Also open the choice's other rows if a row is filled in, so that nothing hidden is used."""
+        """Set the choice, and open its further rows if one is filled in, so that nothing hidden is used."""
         self.choice = choice
         is_used = any(self._text(name) for name in choice.more_rows)
         self.more.setChecked(is_used or self.skips_verify.isChecked())
 
     def _main_rows(self) -> list[str]:
-        has_files = not self.choice.is_ssh or self.certificates.currentIndex() > 0
-        rows = [name for name in self.choice.rows if has_files or name not in FILES]
-        return ["address", *rows, *(_LABEL_ROWS if self._only_saves else ())]
+        rows = ["address", *self.choice.rows]
+        if self.choice.is_ssh and self.certificates.currentText() != _LOCAL_FILES:
+            rows = [name for name in rows if name not in FILES]
+        if self._only_saves:
+            rows += _LABEL_ROWS
+        return rows
 
     def _more_rows(self) -> list[str]:
-        return [*self.choice.more_rows, *(() if self._only_saves else _LABEL_ROWS)]
+        rows = list(self.choice.more_rows)
+        if not self._only_saves:
+            rows += _LABEL_ROWS
+        return rows
 
     def _text(self, name: str) -> str:
         """Return the text of a row, or "" if it does not apply."""
@@ -173,22 +203,24 @@ class ConnectForm(QWidget):
         ca_file, cert_file, key_file = (absolute_path(self._text(name)) for name in FILES)
         return Tls(ca_file, cert_file, key_file, self._text("server_name"), self.skips_verify.isChecked())
 
-    def _addresses(self) -> tuple[Address, ...]:
-        try:
-            return with_tls(parse_addresses("\n".join(self.choice.read(self.address.text()))), self._tls())
-        except AddressError:
-            return ()
-
     def _plain_hosts(self) -> list[str]:
-        return [address.host for address in self._addresses() if not (address.is_encrypted or address.is_loopback)]
+        try:
+            text = "\n".join(self.choice.read(self.address.text()))
+            return unencrypted_hosts(with_tls(parse_addresses(text), self._tls()))
+        except AddressError:
+            return []
+
+    # Updating the form
 
     def _on_address_change(self) -> None:
         # Only a change of the guess counts, so that the user can overrule it and go on typing.
-        guessed = guess_choice(self.address.text(), self._chosen)
-        if guessed is not self._guessed:
-            self._guessed = guessed
-            self._set_choice(guessed)
-        self._asks_plain_text &= bool(self._plain_hosts())
+        guess = guess_choice(self.address.text(), self._user_choice)
+        if guess is not self._last_guess:
+            self._last_guess = guess
+            self._set_choice(guess)
+
+        if not self._plain_hosts():
+            self._asks_plain_text = False
         self._on_change()
 
     def _on_change(self) -> None:
@@ -207,6 +239,7 @@ class ConnectForm(QWidget):
         self.username.setPlaceholderText("" if choice is GATEWAY else "Only if etcd requires a login")
         rows["certificates"].hint = self.certificates.currentData()
         rows["skips_verify"].hint = NOT_VERIFIED if self.skips_verify.isChecked() else ""
+
         for row in rows.values():
             row.show_note()
         self._show_files(is_typing=True)
@@ -214,21 +247,27 @@ class ConnectForm(QWidget):
 
     def _arrange(self) -> None:
         """Put the rows in the order of the choice, also for Tab."""
-        order = self._main_rows()
-        plain = self._plain_hosts()
-        order += ["more", *(self._more_rows() if self.more.isChecked() else ())]
+        order = [*self._main_rows(), "more"]
+        if self.more.isChecked():
+            order += self._more_rows()
+
+        plain_hosts = self._plain_hosts()
         has_secret = bool(self.password.text() or self._text("token"))
-        if self._asks_plain_text or (plain and has_secret):
+        if self._asks_plain_text or (plain_hosts and has_secret):
             # Below the secret, so that its field does not move while it is typed.
             secret = "token" if self._text("token") else "password"
-            order.insert(order.index(secret) + 1 if secret in order else order.index("name"), "plain_text")
-            warning = plain_text_warning(plain[0] if plain else "a member")
+            position = order.index(secret) + 1 if secret in order else order.index("name")
+            order.insert(position, "plain_text")
+            warning = plain_text_warning(plain_hosts[0] if plain_hosts else "a member")
             self.rows["plain_text"].show_note(warning, is_problem=not self.plain_text.isChecked())
+
         self.keep.setVisible(has_secret and bool(self.name.text().strip()))
         self.more.show_parts(self.choice.more_title, "chevron_down" if self.more.isChecked() else "chevron_right")
         if order == self._order:
             return
-        self._order, widgets = order, {**self.rows, "more": self._more_row}
+
+        self._order = order
+        widgets = {**self.rows, "more": self._more_row}
         for position, name in enumerate(order):
             self._column.removeWidget(widgets[name])
             self._column.insertWidget(position, widgets[name])
@@ -239,8 +278,18 @@ class ConnectForm(QWidget):
 
     def _controls(self) -> Iterator[QWidget]:
         for name in self._order:
-            for control in [self.more] if name == "more" else self.rows[name].controls:
-                yield from self.environment.buttons.values() if control is self.environment else [control]
+            controls = [self.more] if name == "more" else self.rows[name].controls
+            for control in controls:
+                if control is self.environment:
+                    yield from self.environment.buttons.values()
+                else:
+                    yield control
+
+    def _reveal_more(self, is_open: bool) -> None:
+        if is_open:
+            self.revealed.emit(self.rows[self._more_rows()[2]])
+
+    # TLS files
 
     def _describe_files(self) -> dict[str, FileNote]:
         tls = self._tls()
@@ -254,69 +303,64 @@ class ConnectForm(QWidget):
     def _show_files(self, *, is_typing: bool = False) -> None:
         for name, note in self._describe_files().items():
             row = self.rows[name]
-            is_unfinished = is_typing and row.field.hasFocus() and note.is_unreadable
-            row.show_note("" if is_unfinished else note.text, is_problem=note.is_problem and not is_unfinished)
+            if is_typing and row.field.hasFocus() and note.is_unreadable:
+                row.show_note()  # the path may be unfinished
+            else:
+                row.show_note(note.text, is_problem=note.is_problem)
 
     def _choose_file(self, field: QLineEdit) -> None:
         dialog = file_to_open(self.window(), f"Choose the file: {field.accessibleName()}", *_FILE_FILTERS)
         # The three files are usually in one folder.
-        if known := next(filter(None, (field.text(), *map(self._text, FILES))), ""):
-            dialog.setDirectory(str(Path(absolute_path(known)).parent))
+        paths = [path for path in (field.text(), *map(self._text, FILES)) if path]
+        if paths:
+            dialog.setDirectory(str(Path(absolute_path(paths[0])).parent))
         dialog.fileSelected.connect(field.setText)
         dialog.finished.connect(dialog.deleteLater)
         dialog.open()
 
-    def _reveal_more(self, is_open: bool) -> None:
-        if is_open:
-            self.revealed.emit(self.rows[self._more_rows()[2]])
+    # Construction
 
-    def _fill(self, known: SavedCluster) -> None:
-        text = "\n".join(known.addresses)
+    def _fill(self, cluster: SavedCluster) -> None:
+        text = "\n".join(cluster.addresses)
         with suppress(AddressError):
             addresses = parse_addresses(text)
-            self.choice = self._chosen = choice_of(addresses)
+            self.choice = choice_of(addresses)
+            self._user_choice = self.choice
             if all(address.is_ssh for address in addresses):
                 text = "\n".join(str(address).removeprefix("ssh://") for address in addresses)
         self.address.setText(text)
-        self._guessed = guess_choice(text, self._chosen)
-        for field, value in (
-            (self.username, known.username),
-            (self.name, known.name),
-            (self.ca_file, known.ca_file),
-            (self.cert_file, known.cert_file),
-            (self.key_file, known.key_file),
-            (self.jump_host, known.jump_host),
-            (self.server_name, known.tls_server_name),
-            (self.metrics_port, str(known.metrics_port or "")),
-        ):
-            field.setText(value)
-        self.certificates.setCurrentIndex(int(bool(known.ca_file or known.cert_file)))
-        self.environment.show_value(known.environment)
-        self.colour.show_colour(known.colour)
-        self.skips_verify.setChecked(known.insecure_skip_tls_verify)
-        self.plain_text.setChecked(known.allows_plain_text)
-        self._asks_plain_text = known.allows_plain_text
+        self._last_guess = guess_choice(text, self._user_choice)
+
+        self.username.setText(cluster.username)
+        self.name.setText(cluster.name)
+        self.ca_file.setText(cluster.ca_file)
+        self.cert_file.setText(cluster.cert_file)
+        self.key_file.setText(cluster.key_file)
+        self.jump_host.setText(cluster.jump_host)
+        self.server_name.setText(cluster.tls_server_name)
+        self.metrics_port.setText(str(cluster.metrics_port or ""))
+
+        if cluster.ca_file or cluster.cert_file:
+            self.certificates.setCurrentText(_LOCAL_FILES)
+        self.environment.show_value(cluster.environment)
+        self.colour.show_colour(cluster.colour)
+        self.skips_verify.setChecked(cluster.insecure_skip_tls_verify)
+        self.plain_text.setChecked(cluster.allows_plain_text)
+        self._asks_plain_text = cluster.allows_plain_text
         self._set_choice(self.choice)
 
     def _connect(self) -> None:
         self.choices.chosen.connect(lambda choice: None if choice is LOGS else self.choose(choice))
         self.address.textChanged.connect(self._on_address_change)
-        files = (self.ca_file, self.cert_file, self.key_file)
-        for line in (
-            self.username,
-            self.password,
-            self.token,
-            self.jump_host,
-            self.server_name,
-            self.metrics_port,
-            *files,
-        ):
-            line.textChanged.connect(self._on_change)
-        for line in files:
-            line.editingFinished.connect(self._show_files)
+        for field in (self.username, self.password, self.token, self.jump_host, self.server_name, self.metrics_port):
+            field.textChanged.connect(self._on_change)
+        for field in (self.ca_file, self.cert_file, self.key_file):
+            field.textChanged.connect(self._on_change)
+            field.editingFinished.connect(self._show_files)
         self.certificates.currentIndexChanged.connect(self._on_change)
         self.plain_text.toggled.connect(self._on_change)
         self.skips_verify.toggled.connect(self._on_change)
+
         self.name.textChanged.connect(self._update)
         self.more.toggled.connect(self._arrange)
         self.more.clicked.connect(self._reveal_more)
@@ -350,24 +394,26 @@ class ConnectForm(QWidget):
     def _set_up_fields(self) -> None:
         for secret in (self.password, self.token):
             secret.setEchoMode(QLineEdit.EchoMode.Password)
-        unchanged = "Leave blank to keep the saved one" if self._only_saves else ""
-        for field, text in (
-            (self.password, unchanged),
-            (self.token, unchanged or "Used instead of a password"),
-            (self.name, "" if self._only_saves else "Enter a name to save this cluster"),
-            (self.ca_file, "System certificates"),
-            (self.server_name, "If it differs from the address"),
-            (self.metrics_port, "Only for a non-standard port"),
-            (self.label, "For example EU-PROD"),
-        ):
-            field.setPlaceholderText(text)
+
+        if self._only_saves:
+            for secret in (self.password, self.token):
+                secret.setPlaceholderText("Leave blank to keep the saved one")
+        else:
+            self.token.setPlaceholderText("Used instead of a password")
+            self.name.setPlaceholderText("Enter a name to save this cluster")
+        self.ca_file.setPlaceholderText("System certificates")
+        self.server_name.setPlaceholderText("If it differs from the address")
+        self.metrics_port.setPlaceholderText("Only for a non-standard port")
+        self.label.setPlaceholderText("For example EU-PROD")
         show_tip(self.plain_text, "This applies to all members of the cluster, including those that you do not list.")
+
         for title, hint in _CERTIFICATES.items():
             self.certificates.addItem(title, hint)
         self.certificates.setProperty("kind", "field")
         self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))
         self.environment.show_value("")
         self.keep.setChecked(True)
+
         self.more.setCheckable(True)
         self._more_row.setLayout(hbox(self.more, None, margins=(LABEL_PX - PADDING - 4, 0, 0, 0)))
         self._column = vbox(*self.rows.values(), self._more_row, None, gap=11)

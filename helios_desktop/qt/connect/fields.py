@@ -18,7 +18,7 @@ FIELD_PX: Final = 320
 _MIN_LINES: Final = 3
 _MAX_LINES: Final = 5
 _FRAME_PX: Final = 2 * (1 + 5) + 4
-"""Border and padding of the style sheet's fields, above and below."""
+"""The height that the style sheet's border and padding add to a field."""
 _ENTER: Final = frozenset({Qt.Key.Key_Return, Qt.Key.Key_Enter})
 
 
@@ -33,6 +33,7 @@ class ChoiceBar(QFrame):
         self.setProperty("kind", "segments")
         self.setAccessibleName("What to connect to")
         self.buttons = {choice: QRadioButton(choice.title) for choice in choices}
+
         group = QButtonGroup(self)
         row = QHBoxLayout(self)
         row.setContentsMargins(PAD, GAP, PAD, GAP)
@@ -113,6 +114,7 @@ class FormRow(QWidget):
         self.label = make_label(text, kind="dim")
         self.note = make_note(kind="faint")
         self.hint = hint
+
         self.label.setBuddy(field)
         self.label.setFixedWidth(LABEL_PX)
         self.label.setWordWrap(True)
@@ -120,8 +122,14 @@ class FormRow(QWidget):
         self.note.setFont(ui_font(SMALL))
         if text:
             field.setAccessibleName(text)
-        line = hbox(field, *([] if beside is None else [beside]), grows=field)
-        column = vbox(line, self.note, *([] if below is None else [below]), gap=SPACE)
+
+        line = hbox(field, grows=field)
+        if beside is not None:
+            line.addWidget(beside)
+        column = vbox(line, self.note, gap=SPACE)
+        if below is not None:
+            column.addWidget(below)
+
         row = hbox(self.label, column, gap=0, grows=column)
         row.setAlignment(self.label, Qt.AlignmentFlag.AlignTop)
         self.setLayout(row)

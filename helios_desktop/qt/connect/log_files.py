@@ -40,8 +40,8 @@ class LogFiles(QWidget):
 
     def add(self, paths: Iterable[Path]) -> None:
         """Add the paths that are not in the list yet."""
-        known = set(self.paths)
-        self.list.addItems([str(path) for path in dict.fromkeys(paths) if path not in known])
+        old_paths = set(self.paths)
+        self.list.addItems([str(path) for path in dict.fromkeys(paths) if path not in old_paths])
         self._show_change()
 
     def show_error(self, message: str) -> None:
@@ -85,12 +85,15 @@ class LogFiles(QWidget):
         self.list.setTextElideMode(Qt.TextElideMode.ElideLeft)
         self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.list.setFixedWidth(LABEL_PX + FIELD_PX)
+
         self.note.setFont(ui_font(SMALL))
         self.note.setFixedWidth(LABEL_PX + FIELD_PX)
         files = vbox(self.list, self.note, hbox(self.add_files, self.add_folder, None, self.remove), gap=GAP)
+
         emphasis = ui_font(weight=QFont.Weight.DemiBold)
         source = file_source()
-        purpose, commands = ("", ()) if source is None else (source.purpose, source.commands)
+        purpose = "" if source is None else source.purpose
+        commands = () if source is None else source.commands
         about = vbox(make_label("What logs show", font=emphasis), make_note(purpose), gap=SPACE)
         about.addSpacing(PAD)
         about.addWidget(make_label("Save the log on each member", font=emphasis))
@@ -101,6 +104,7 @@ class LogFiles(QWidget):
             about.addLayout(vbox(make_label(name, kind="dim"), text, gap=2))
         about.addStretch(1)
         self.setLayout(hbox(files, about, gap=PADDING, margins=(0, 0, 0, PADDING), grows=about))
+
         self.add_files.clicked.connect(lambda: self._choose("Add log files", QFileDialog.FileMode.ExistingFiles))
         self.add_folder.clicked.connect(lambda: self._choose("Add a folder", QFileDialog.FileMode.Directory))
         self.list.itemSelectionChanged.connect(self._show_change)

@@ -27,19 +27,21 @@ class QuestionDialog(ModalDialog):
     """
 
     def __init__(self, window: QWidget, cluster: str, question: Question) -> None:
-        below = QApplication.activeModalWidget()
+        dialog_below = QApplication.activeModalWidget()
         title = "Password needed" if question.is_secret else "SSH needs a confirmation"
-        super().__init__(title, below if isinstance(below, ModalDialog) else window, MEDIUM)
-        if isinstance(below, ModalDialog):
-            below.finished.connect(self._move_to_window)
+        super().__init__(title, dialog_below if isinstance(dialog_below, ModalDialog) else window, MEDIUM)
+        if isinstance(dialog_below, ModalDialog):
+            dialog_below.finished.connect(self._move_to_window)
         self._window = window
         self._is_secret = question.is_secret
+
         of_cluster = "" if cluster == question.host else f" of the cluster {cluster}"
         self.origin = make_note(f"To connect to {question.host}{of_cluster}")
         self.text = make_note(question.text.strip(), kind="")
         self.secret = QLineEdit()
         self.cancel = make_button("Cancel", self.reject)
         self.accept_button = make_button("Continue" if question.is_secret else "Yes, connect", self.accept)
+
         self.body.setSpacing(PAD)
         self.body.addWidget(self.origin)
         self.body.addWidget(self.text)
@@ -108,10 +110,12 @@ class Questions:
         async with self._turn:
             if not self._window.isVisible():
                 return None  # the program is about to exit
+
             dialog = QuestionDialog(self._window, self._names.get(addresses, question.host), question)
             QApplication.alert(self._window)
             try:
-                return dialog.answer if await show_dialog(dialog) == QDialog.DialogCode.Accepted else None
+                result = await show_dialog(dialog)
+                return dialog.answer if result == QDialog.DialogCode.Accepted else None
             finally:
                 dialog.secret.clear()
                 dialog.deleteLater()

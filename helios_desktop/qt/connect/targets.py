@@ -1,7 +1,7 @@
 """Makes the configuration of a cluster from a saved cluster and credentials, or names the field that is wrong."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Literal
 
@@ -53,12 +53,13 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         message = "Invalid TLS server name: enter the host name in the server's certificate."
         raise TargetError("server_name", message) from None
     tls = Tls(
-        saved_cluster.ca_file,
-        saved_cluster.cert_file,
-        saved_cluster.key_file,
-        tls_server_name,
-        saved_cluster.insecure_skip_tls_verify,
+        ca_file=saved_cluster.ca_file,
+        cert_file=saved_cluster.cert_file,
+        key_file=saved_cluster.key_file,
+        server_name=tls_server_name,
+        skips_verify=saved_cluster.insecure_skip_tls_verify,
     )
+
     try:
         addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
     except AddressError as error:
@@ -69,18 +70,22 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         raise TargetError("jump_host", str(error)) from None
     if saved_cluster.metrics_port > MAX_PORT:
         raise TargetError("metrics_port", f"Invalid port: leave it out, or use one up to {MAX_PORT}.")
-    for address in () if credentials.is_anonymous else addresses:
-        if not (address.is_encrypted or address.is_loopback or saved_cluster.allows_plain_text):
-            raise TargetError("plain_text", plain_text_warning(address.host))
+
+    plain_hosts = unencrypted_hosts(addresses)
+    if plain_hosts and not (credentials.is_anonymous or saved_cluster.allows_plain_text):
+        raise TargetError("plain_text", plain_text_warning(plain_hosts[0]))
+
     token = credentials.token
     if not (token.isascii() and token.isprintable() and " " not in token):
         raise TargetError(
             "token", "Invalid token: it contains a character that tokens cannot have. Copy it again, as one line."
         )
+
     try:
         check_tls_files(addresses, tls)
     except TrustError as error:
         raise TargetError("files", str(error)) from None
+
     return ClusterConfig(
         saved_cluster.name or short_name(addresses),
         addresses,
@@ -123,6 +128,11 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
     )
 
 
+def unencrypted_hosts(addresses: Iterable[Address]) -> list[str]:
+    """Return the hosts to which a login would cross the network without encryption."""
+    return [address.host for address in addresses if not (address.is_encrypted or address.is_loopback)]
+
+
 def plain_text_warning(host: str) -> str:
     """Return the warning that the login would be sent to `host` without encryption."""
     return f"Your login would be sent to {host} unencrypted. Use https://, or allow that."
@@ -138,10 +148,11 @@ def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator
         node: The ID of that gateway's node.
         state: Supplies the other nodes and their addresses.
     """
-    observed = observers_by_node(state.observers.values())
+    observers = observers_by_node(state.observers.values())
     for other in state.nodes.values():
-        if other.id in observed:
+        if other.id in observers:
             continue
+
         host = other.address.rpartition(":")[0].strip("[]")
         is_elsewhere = bool(host) and host != address.host and not replace(address, host=host).is_loopback
         if node in address.host and not node.isdigit():  # a bare number is in many addresses by chance
@@ -154,5 +165,5 @@ def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator
 
 def _number(name: str) -> int:
     """Return the number at the end of a node's name, 0 without one."""
-    found = re.search(r"\d{1,4}$", name)
-    return int(found[0]) if found else 0
+    match = re.search(r"\d{1,4}$", name)
+    return int(match[0]) if match else 0
