@@ -37,11 +37,13 @@ def draw_connectivity(
     nodes = sorted_names(members)
     if not 2 <= len(nodes) <= MAX_NODES:
         return None
+
     positions = _positions(nodes, width)
     size = QSize(width, round(max(place.y() for place in positions.values())) + _LINE_PX // 2)
     image = QImage(size * ratio, QImage.Format.Format_ARGB32_Premultiplied)
     image.setDevicePixelRatio(ratio)
     image.fill(theme.surface)
+
     with QPainter(image) as painter:
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setFont(ui_font())
@@ -51,6 +53,7 @@ def draw_connectivity(
                 pen.setDashPattern([4.0, 4.0])
             painter.setPen(pen)
             painter.drawLine(positions[link.first], positions[link.second])
+
         names = short_names(nodes)
         metrics = painter.fontMetrics()
         for node, place in positions.items():

@@ -256,7 +256,8 @@ class DetailsText(QTextBrowser):
         """Select a link again after the text was replaced, so that Enter and Tab continue from there."""
         block = self.document().begin()
         while block.isValid():
-            if parts := [part for part in block.textFormats() if part.format.anchorHref() == link]:
+            parts = [part for part in block.textFormats() if part.format.anchorHref() == link]
+            if parts:
                 cursor = QTextCursor(block)
                 cursor.setPosition(block.position() + parts[0].start)
                 cursor.setPosition(block.position() + parts[-1].start + parts[-1].length, cursor.MoveMode.KeepAnchor)
@@ -315,7 +316,8 @@ class DetailsText(QTextBrowser):
         bar_px = self.verticalScrollBar().sizeHint().width() if self.document().size().height() > self.height() else 0
         frame = self.document().rootFrame().frameFormat()
         frame.setMargin(MARGIN)
-        # Qt ignores the top margin of the first block, which a heading needs.
+        # WORKAROUND(PySide6 6.12): Qt ignores the top margin of the first block, which a heading needs.
+        # Remove it when Qt applies that margin.
         frame.setTopMargin(max(4.0, self.document().begin().blockFormat().topMargin()))
         frame.setBottomMargin(4)
         frame.setRightMargin(MARGIN - bar_px)
@@ -324,6 +326,7 @@ class DetailsText(QTextBrowser):
 
     def _close_gaps(self) -> None:
         """Collapse the empty lines that Qt adds after each table."""
+        # WORKAROUND(PySide6 6.12): the HTML has no such lines. Remove this method when Qt no longer adds them.
         flat = QTextBlockFormat()
         flat.setLineHeight(1, QTextBlockFormat.LineHeightTypes.FixedHeight.value)
         block = self.document().begin()

@@ -97,11 +97,13 @@ class EventDetails(DetailsPage):
         self._tasks = tasks
         self._find_older = find_older
         self._incidents = incidents
+
         self._message: Observation | None = None
         self._derivation = ""
         self._event: Event | None = None
         self._recorded_related: Sequence[RelatedEvent] = ()
         self._loading: asyncio.Task[None] | None = None
+
         self.followed.connect(self._follow_link)
         view.navigator.moved.connect(self._follow_row)
 
@@ -119,71 +121,60 @@ class EventDetails(DetailsPage):
     def _number(self) -> int | None:
         return None if self.row is None else self.row.event
 
+    # Reading
+
     def _follow_row(self, before: Viewpoint) -> None:
         """Start to read what belongs to the selected row: the related events, or the message of a sample."""
-        now = self._view.viewpoint
-        source = self._view.source
-        number = self._number
-        if (now.row, now.origin) == (before.row, before.origin):
+        viewpoint = self._view.viewpoint
+        if (viewpoint.row, viewpoint.origin) == (before.row, before.origin):
             return
+
         if self._loading is not None:
             self._tasks.cancel(self._loading)
         self._recorded_related = ()
         self._loading = None
         self._derivation = ""
-        self.subject = now.row.key if now.row else ""
+        self.subject = viewpoint.row.key if viewpoint.row else ""
         self.opened = ""
         self.text.marked = []
-        self._message = now.origin if isinstance(now.origin, Observation) else None
+
+        number = self._number
+        self._message = viewpoint.origin if isinstance(viewpoint.origin, Observation) else None
         self._event = None if number is None else self._from_memory() or self._find_older(number)
-        if source is not None and now.row is not None and isinstance(now.origin, SeriesKey):
-            self._loading = self._tasks.start(self._load_message(source, now.row, now.origin))
-        elif (
-            source is not None and source.recording_path is not None and number is not None and self._event is not None
-        ):
-            self._loading = self._tasks.start(self._load(source.recording_path, number))
+
+        source = self._view.source
+        path = None if source is None else source.recording_path
+        if source is not None and viewpoint.row is not None and isinstance(viewpoint.origin, SeriesKey):
+            self._loading = self._tasks.start(self._load_message(source, viewpoint.row, viewpoint.origin))
+        elif path is not None and number is not None and self._event is not None:
+            self._loading = self._tasks.start(self._load_related(path, number))
         self.redraw()
 
     async def _load_message(self, source: ClusterSource, row: Row, key: SeriesKey) -> None:
         message = None
         derivation = ""
         if (path := source.recording_path) is None:
-            near = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
-            seen = {source.log[number].observation for number in source.log.select(near, source.log.first)}
-            message = seen.pop() if len(seen) == 1 else None
+            same_time = EventFilter(since_ns=row.at_ns - SAME_TIME_NS, until_ns=row.at_ns + SAME_TIME_NS)
+            candidates = {source.log[number].observation for number in source.log.select(same_time, source.log.first)}
+            message = candidates.pop() if len(candidates) == 1 else None
         else:
             for _attempt in range(_ATTEMPTS):
-                read = await read_journal(path, partial(read_message, key=key, at_ns=row.at_ns))
-                message, derivation = read or (None, "")
+                result = await read_journal(path, partial(read_message, key=key, at_ns=row.at_ns))
+                message, derivation = result or (None, "")
                 if message is not None or source.now_ns() - row.at_ns > AROUND_NS:
                     break
                 await asyncio.sleep(_RETRY_S)
+
         self._message = message
         self._derivation = derivation
         self._loading = None
-        self.subject, self.text.marked = f"{row.key} message", _path_of(key)
+        self.subject = f"{row.key} message"
+        self.text.marked = _path_of(key)
         self.redraw()
         if message is not None:
             self.message_found.emit(message)
 
-    def _sample_text(self, message: Observation | None) -> str:
-        if message is None:
-            return paragraph("", "Loading…" if self._loading else "It was not recorded, or has been deleted.")
-        return self.message(_OWN_MESSAGE, as_quoted(message, self._view.latest.names_by_id).text, is_open=True)[1]
-
-    def _origin_text(self) -> str:
-        view = self._view
-        message = None if self._event is None else self._event.observation
-        if view.viewpoint.origin is not None:
-            message = self._message
-        elif message is not None and message.kind not in _MESSAGES:
-            return ""
-        if message is None:
-            return ""
-        at = time_text(message.received_ns, clock_style(view.times), digits=3)
-        return f"From {node_name_of(message.observer, view.latest)} at {at}: {evidence_text(message)}"
-
-    async def _load(self, path: Path, number: int) -> None:
+    async def _load_related(self, path: Path, number: int) -> None:
         """Read the related events. A live event can take a moment until it is written."""
         for _attempt in range(_ATTEMPTS):
             if (related := await read_journal(path, partial(read_related_events, number=number))) is not None:
@@ -197,55 +188,78 @@ class EventDetails(DetailsPage):
         source = self._view.source
         return None if self._number is None or source is None else source.log.get(self._number)
 
+    # The text of the page
+
     def make_body(self) -> str:
         """Return the HTML about the shown event or sample, or a hint if nothing is selected. Also set `title`."""
-        event = self._event = self._from_memory() or self._event  # a later report can complete it
+        self._event = self._from_memory() or self._event  # a later report can complete it
         show_text(self.origin, self._origin_text())
         if (row := self.row) is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
+
         view = self._view
-        rest = (self._derivation or row.rest).rstrip(".")
         self.title = row.subject.rstrip(",.:;")
-        name = next((member for member in view.latest.members if rest.startswith(member)), "")
+        rest = (self._derivation or row.rest).rstrip(".")
+        leading_name = next((member for member in view.latest.members if rest.startswith(member)), "")
         at = date_time_text(row.at_ns, clock_style(view.times), digits=3, with_zone=True)
-        head = paragraph(as_sentence(rest, name)) if rest else ""
+        head = paragraph(as_sentence(rest, leading_name)) if rest else ""
         head += paragraph("", f"{at}, for {row.duration}" if row.duration else at)
-        during = section("During", self._during(row.at_ns))
+
+        incidents = section("During", self._during(row.at_ns))
         if view.viewpoint.origin is not None:
-            return head + section("The message as it arrived", self._sample_text(self._message)) + during
-        if event is None:
-            return head + during
+            return head + section("The message as it arrived", self._message_text(self._message)) + incidents
+        if (event := self._event) is None:
+            return head + incidents
+
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
-        own = as_quoted(event.observation, view.latest.names_by_id)
-        is_message = own.kind in _MESSAGES
+        quote = as_quoted(event.observation, view.latest.names_by_id)
+        is_message = quote.kind in _MESSAGES
         return "".join(
             (
                 head,
-                section(
-                    "The message as it arrived",
-                    self.message(_OWN_MESSAGE, own.text, is_open=True)[1] if is_message else "",
-                ),
-                during,
+                section("The message as it arrived", self._message_text(event.observation) if is_message else ""),
+                incidents,
                 section("What it means", paragraph("", meaning)),
                 section("What to do", steps(self._advice(event))),
                 section("Related events", self._related(event)),
-                section("Evidence", *self._evidence(event, own if is_message else None)),
+                section("Evidence", *self._evidence(event, above=quote if is_message else None)),
                 section("Time and source", self._facts(event)),
             )
         )
 
+    def _message_text(self, message: Observation | None) -> str:
+        if message is None:
+            return paragraph("", "Loading…" if self._loading else "It was not recorded, or has been deleted.")
+        quote = as_quoted(message, self._view.latest.names_by_id)
+        _link, html = self.message(_OWN_MESSAGE, quote.text, is_open=True)
+        return html
+
+    def _origin_text(self) -> str:
+        view = self._view
+        message = None
+        if view.viewpoint.origin is not None:
+            message = self._message
+        elif self._event is not None and self._event.observation.kind in _MESSAGES:
+            message = self._event.observation
+        if message is None:
+            return ""
+
+        at = time_text(message.received_ns, clock_style(view.times), digits=3)
+        return f"From {node_name_of(message.observer, view.latest)} at {at}: {evidence_text(message)}"
+
     def _during(self, at_ns: int) -> str:
-        lasting = {incident.key for incident in self._view.latest.open_incidents}
-        return "".join(
-            link_line(
-                self._view.names.shorten(as_sentence(known.text(), next(iter(known.nodes), ""))),
-                f"{_INCIDENT}{known.opened_ns}",
-                self._view.theme,
-            )
-            for known in self._incidents()
-            if known.since_ns <= at_ns and (known.key in lasting or at_ns <= (known.until_ns or 0))
-        )
+        """Return a link to each incident that was going on at a time."""
+        view = self._view
+        open_keys = {incident.key for incident in view.latest.open_incidents}
+        links = []
+        for incident in self._incidents():
+            was_over = incident.key not in open_keys and (incident.until_ns or 0) < at_ns
+            if incident.since_ns <= at_ns and not was_over:
+                first_node = next(iter(incident.nodes), "")
+                sentence = view.names.shorten(as_sentence(incident.text(), first_node))
+                links.append(link_line(sentence, f"{_INCIDENT}{incident.opened_ns}", view.theme))
+        return "".join(links)
 
     def _advice(self, event: Event) -> list[Step]:
         """Return what to do about an incident that is still open."""
@@ -255,44 +269,44 @@ class EventDetails(DetailsPage):
         return [] if latest is None else advice.steps(latest, view.latest, self.clock_text)
 
     def _related(self, event: Event) -> str:
-        found = self._recorded_related
+        related = self._recorded_related
         monitor = self._view.live
         if monitor is not None and self._number is not None and self._from_memory() is not None:
             is_recent = monitor.now_ns() - event.at_ns <= AROUND_NS
-            found = related_events(monitor.log, self._number) if is_recent or not found else found
-        if not found:
+            if is_recent or not related:
+                related = related_events(monitor.log, self._number)
+
+        if not related:
             return paragraph(
                 "", "Loading…" if self._loading else "No other notable events within 10\N{NO-BREAK SPACE}s."
             )
-        return lines([_related_line(event, related_event) for related_event in found], 64)
+        return lines([_related_line(event, related_event) for related_event in related], 64)
 
     def _evidence(self, event: Event, above: Observation | None) -> list[str]:
+        """Return the messages behind an event, each once, without the message that is shown `above`."""
         view = self._view
-        sentences = " ".join(filter(None, (origin_text(event, view.latest.server), happened_text(event, view.times))))
-        found = []
         messages = {"own": event.observation}
-        messages |= {f"{number}": observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
+        messages |= {str(number): observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
         keys: dict[Observation, str] = {}
         for key, observation in messages.items():
             keys.setdefault(as_quoted(observation, view.latest.names_by_id), key)
         if above is not None:
             del keys[above]
+
+        rows = []
         for observation, key in keys.items():
-            is_line = observation.kind is Kind.LOG
-            link, below = ("", "") if is_line else self.message(key, observation.text)
-            who = node_name_of(observation.observer, view.latest)
+            node = node_name_of(observation.observer, view.latest)
             at = time_text(observation.received_ns, view.times)
-            log_line = observation.text if is_line else ""
-            found.append(
-                DetailLine(
-                    label=who, emphasis=evidence_text(observation), text=log_line, right=at, link=link, below=below
-                )
-            )
+            if observation.kind is Kind.LOG:
+                rows.append(DetailLine(node, evidence_text(observation), observation.text, right=at))
+            else:
+                link, below = self.message(key, observation.text)
+                rows.append(DetailLine(node, evidence_text(observation), right=at, link=link, below=below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
-        found.append(
-            DetailLine(label="JSON", emphasis="The event as in exports", text="", right="", link=link, below=below)
-        )
-        return [paragraph("", sentences) if sentences else "", lines(found, 80)]
+        rows.append(DetailLine("JSON", "The event as in exports", link=link, below=below))
+
+        sentences = " ".join(filter(None, (origin_text(event, view.latest.server), happened_text(event, view.times))))
+        return [paragraph("", sentences) if sentences else "", lines(rows, 80)]
 
     def _facts(self, event: Event) -> str:
         is_received = self._view.latest.has_connections
@@ -322,7 +336,8 @@ def _path_of(key: SeriesKey) -> list[str]:
     """Return the last keys on the way to the value of a series in its message; none if it is computed from several."""
     field = f"{key.stat.replace('interval mean', 'avg')}_value_ms"
     if key.kind == "peer":
-        return [key.name, "aggregated" if key.rpc == ALL_RPCS else key.rpc or "append_entries", field]
+        rpc = key.rpc or "append_entries"
+        return [key.name, "aggregated" if key.rpc == ALL_RPCS else rpc, field]
     if key.kind in ("rpc", "rpc_range"):
         return ["aggregated", key.name, field]
     return [key.name] if key.kind in METRIC_KINDS else []

@@ -58,8 +58,8 @@ class IncidentDetails(DetailsPage):
         self._offered = offered
         self._picture = QImage()
         self._picture_number = 0
-        self._during: ClusterState | None = None
-        self._loaded: tuple[Path, tuple[int, int]] | None = None
+        self._past_state: ClusterState | None = None
+        self._last_request: tuple[Path, tuple[int, int]] | None = None
         self._loading = LatestTask(tasks)
         self.followed.connect(self._open_link)
         view.description_changed.connect(self.redraw)
@@ -67,40 +67,47 @@ class IncidentDetails(DetailsPage):
     def make_body(self) -> str:
         """Return the incident's impact, timeline, evidence and advice as HTML; without an incident, the health."""
         view = self._view
-        description = self._view.description
+        description = view.description
         self.text.setAccessibleDescription("")
         subject = "" if description is None else str(description.incident.key)
         if subject != self.subject:
             self.subject = subject
             self.opened = ""
         if description is None:
-            return self._present()
-        short = view.names.shorten
+            return self._health_body()
+
+        shorten = view.names.shorten
         is_open = view.is_present and description.incident.until_ns is None
         # The headline is about the present, and only about what matters most.
-        is_named = is_open and headline_covers(view.health, description.incident)
-        self.title = short(description.title if is_named else f"{description.title} {description.duration}".rstrip())
+        is_in_headline = is_open and headline_covers(view.health, description.incident)
+        title = description.title if is_in_headline else f"{description.title} {description.duration}".rstrip()
+        self.title = shorten(title)
+
         marks = [
-            DetailLine(time_text(mark.at_ns, description.zone), short(mark.what), short(mark.more))
+            DetailLine(time_text(mark.at_ns, description.zone), shorten(mark.what), shorten(mark.more))
             for mark in description.marks
         ]
-        offered = self._offered(description.graphs).items()
-        graphs = [DetailLine("Show", title, link=f"graph:{key}") for key, title in offered]
-        what, more = description.impact
-        impact = cited(what) + (paragraph("", short(more)) if more else "")
-        return "".join(
-            (
-                "" if is_named else paragraph("", description.period),
-                section("Impact on writes", impact),
-                section("What to do", steps(description.steps, short)) if is_open else "",
-                section("What happened", numbered(marks)),
-                section("Graphs that explain it", lines(graphs, 48)),
-                self._connectivity(description, is_open=is_open),
-                section("Evidence", *self._evidence(description.evidence), cited("", short(description.why))),
-                "" if is_open else section("What to do", steps(description.steps, short)),
-                self._others(description) + self._blind_spot() if view.is_present else "",
-            )
-        )
+        graph_titles = self._offered(description.graphs)
+        graphs = [DetailLine("Show", title, link=f"graph:{key}") for key, title in graph_titles.items()]
+        effect, explanation = description.impact
+        impact = cited(effect)
+        if explanation:
+            impact += paragraph("", shorten(explanation))
+        advice = section("What to do", steps(description.steps, shorten))
+
+        body = "" if is_in_headline else paragraph("", description.period)
+        body += section("Impact on writes", impact)
+        if is_open:
+            body += advice
+        body += section("What happened", numbered(marks))
+        body += section("Graphs that explain it", lines(graphs, 48))
+        body += self._connectivity(description, is_open=is_open)
+        body += section("Evidence", *self._evidence(description.evidence), cited("", shorten(description.why)))
+        if not is_open:
+            body += advice
+        if view.is_present:
+            body += self._open_incidents(description) + self._blind_spot()
+        return body
 
     def copy_text(self) -> None:
         """Copy the shown incident's description to the clipboard, with the full names of the nodes.
@@ -111,19 +118,22 @@ class IncidentDetails(DetailsPage):
         text = f"{view.health.text}\n{self.text.plain_text}" if view.description is None else view.description.text
         copy_to_clipboard(plain_numbers(text))
 
-    def _present(self) -> str:
+    def _health_body(self) -> str:
         view = self._view
         if view.missing:
             self.title = view.missing
             return ""
+
         level = view.health.level
+        subject = "health" if level is Health.UNKNOWN else "cluster"
         verb = "is" if view.is_present else "was"
-        self.title = f"Why the {'health' if level is Health.UNKNOWN else 'cluster'} {verb} {level.value}"
+        self.title = f"Why the {subject} {verb} {level.value}"
+
         advice = [] if level is Health.HEALTHY or not view.is_present else cluster_steps(view.state, self.clock_text)
         return "".join(
             (
                 section("What to do", steps(advice, view.names.shorten)),
-                self._others(None) if view.is_present else "",
+                self._open_incidents(None) if view.is_present else "",
                 self._blind_spot(),
                 section("Evidence", *self._evidence(list(self._reports()))),
             )
@@ -140,42 +150,31 @@ class IncidentDetails(DetailsPage):
                 yield EvidenceLine(*texts, f"{node_name_of(message.observer, view.state)}, {at}", message)
 
     def _evidence(self, evidence: Sequence[EvidenceLine]) -> Iterator[str]:
-        short = self._view.names.shorten
+        shorten = self._view.names.shorten
         for number, line in enumerate(evidence):
             # What is kept of a log line is not its original text.
-            raw = None if line.quote else line.message
-            link, below = ("", "") if raw is None else self.message(f"{number}", raw.text)
-            yield (
-                cited(
-                    emphasis=short(line.what),
-                    text=short(line.more),
-                    source=short(line.source),
-                    link=link,
-                    quote=line.quote,
-                )
-                + below
-            )
+            message = None if line.quote else line.message
+            link, below = ("", "") if message is None else self.message(str(number), message.text)
+            citation = cited(shorten(line.what), shorten(line.more), shorten(line.source), link=link, quote=line.quote)
+            yield citation + below
 
     def _blind_spot(self) -> str:
         text = self._view.names.shorten(self._view.health.blind_spot)
         return section("Blind spots", paragraph("", text) if text else "")
 
-    def _others(self, description: IncidentDescription | None) -> str:
+    def _open_incidents(self, description: IncidentDescription | None) -> str:
         view = self._view
-        found = [
-            DetailLine(
-                self.clock_text(incident.since_ns),
-                view.names.shorten(incident.sentence),
-                "" if incident.back_ns is None else "Recovering.",
-                link=f"incident:{place}",
-            )
-            for place, incident in enumerate(view.state.open_incidents)
-            if description is None or incident.key != description.incident.key
-        ]
-        return section("Open incidents" if description is None else "Other open incidents", lines(found))
+        rows = []
+        for index, incident in enumerate(view.state.open_incidents):
+            if description is not None and incident.key == description.incident.key:
+                continue
+            sentence = view.names.shorten(incident.sentence)
+            note = "" if incident.back_ns is None else "Recovering."
+            rows.append(DetailLine(self.clock_text(incident.since_ns), sentence, note, link=f"incident:{index}"))
+        return section("Open incidents" if description is None else "Other open incidents", lines(rows))
 
     def _open_link(self, link: str) -> None:
-        (kind, _colon, name) = link.partition(":")
+        kind, _colon, name = link.partition(":")
         incidents = self._view.state.open_incidents
         if kind == "graph":
             self.graph_chosen.emit(name)
@@ -191,15 +190,17 @@ class IncidentDetails(DetailsPage):
         state = view.state if is_open else self._state_during(description)
         if state is None or not _has_failed_link(state):
             return ""  # the links that work would say that all is well
+
         width = max(200, self.text.viewport().width() - 2 * MARGIN)
         links = peer_links(state)
         image = draw_connectivity(links, state.health, view.theme, width, self.devicePixelRatioF())
         if image is None:
             return ""
+
         self.text.setAccessibleDescription(" ".join(link.text for link in links))
         if image != self._picture:
-            # Under another name, so that the text is laid out again.
-            self._picture, self._picture_number = image, self._picture_number + 1
+            self._picture = image
+            self._picture_number += 1  # with a new name, the text is laid out again
         name = f"connectivity{self._picture_number}"
         size = image.deviceIndependentSize().toSize()
         self.text.images = {name: image}
@@ -211,19 +212,18 @@ class IncidentDetails(DetailsPage):
     def _state_during(self, description: IncidentDescription) -> ClusterState | None:
         """Return a state in which links failed, once it has been read from the recording."""
         source = self._view.source
-        wanted = (
-            None if source is None or source.recording_path is None else (source.recording_path, description.span_ns)
-        )
-        if wanted != self._loaded:
-            self._loaded = wanted
-            self._during = None
+        path = None if source is None else source.recording_path
+        request = None if path is None else (path, description.span_ns)
+        if request != self._last_request:
+            self._last_request = request
+            self._past_state = None
             self._loading.cancel()
-            if wanted is not None:
-                self._loading.start(self._load(*wanted))
-        return self._during
+            if request is not None:
+                self._loading.start(self._load(*request))
+        return self._past_state
 
     async def _load(self, path: Path, span_ns: tuple[int, int]) -> None:
-        self._during = await in_thread(partial(_read_state, path, *span_ns))
+        self._past_state = await in_thread(partial(_read_state, path, *span_ns))
         self.redraw()
 
 
@@ -234,9 +234,10 @@ def _has_failed_link(state: ClusterState) -> bool:
 def _read_state(path: Path, since_ns: int, until_ns: int) -> ClusterState | None:
     try:
         with JournalReader(path) as reader:
-            states = (state_at_time(reader, since_ns + round(share * (until_ns - since_ns))) for share in _SHARES)
-            return next(
-                (state for state in states if since_ns <= state.now_ns <= until_ns and _has_failed_link(state)), None
-            )
+            for share in _SHARES:
+                state = state_at_time(reader, since_ns + round(share * (until_ns - since_ns)))
+                if since_ns <= state.now_ns <= until_ns and _has_failed_link(state):
+                    return state
+            return None
     except (*FAILURES, EmptyError):
         return None

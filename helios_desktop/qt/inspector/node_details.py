@@ -93,8 +93,8 @@ class NodeDetails(DetailsPage):
     def make_body(self) -> str:
         """Return the state, advice, metrics and history of `view.node` as HTML. Also update `title` and the buttons."""
         view = self._view
-        state = self._view.state
-        now_ns = self._view.now_ns
+        state = view.state
+        now_ns = view.now_ns
         self.subject = view.node or ""
         self.title = view.names.of(self.subject)
         node = state.nodes.get(self.subject)
@@ -102,42 +102,45 @@ class NodeDetails(DetailsPage):
         self.json.setVisible(node is not None and self._status(state) is not None)
         if node is None or view.missing:
             return paragraph("", view.missing or f"{self.title} is not in the cluster at this time.")
-        member = view.health.members.get(node.id) or MemberHealth(node.id)
-        sentence = state.role_word(member) if member.reason is None else member.reason.text
-        if member.is_lost and member.label and member.label != member.lost_text:
-            sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
-        last_ns = member.took_part_ns
-        last_seen = "" if last_ns is None else f"It last took part {age_text(now_ns - last_ns)} ago."
-        findings = [
-            paragraph("", finding.text.removeprefix(sentence).strip())
-            for finding in view.health.findings
-            if node.id in finding.nodes and finding.text not in sentence
-        ]
+
         advice = node_steps(node.id, state, self.clock_text) if view.is_present else []
         # Commands, addresses and raw messages keep the full names.
         shorten = view.names.shorten
         advice = [step._replace(what=shorten(step.what), why=shorten(step.why)) for step in advice]
-        own = self._report(node)
         names_px = max(measure_text(view.names.of(name)) for name in state.nodes) + 16
+        reports = lines(list(self._reports(node)), max(80, round(names_px)))
+        connection = self._connection(node) if state.has_connections else ""
         return "".join(
             (
-                shorten(paragraph(sentence, last_seen) + "".join(findings)),
+                shorten(self._summary(node)),
                 section("What to do", steps(advice)),
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
-                shorten(
-                    section(f"Reports about {node.id}", lines(list(self._reports(node)), max(80, round(names_px))))
-                ),
+                shorten(section(f"Reports about {node.id}", reports)),
                 shorten(self._comparison(node)),
-                section("Latency of its RPCs", lines(list(_latencies(own, now_ns)), 120)),
+                section("Latency of its RPCs", lines(list(_latencies(self._report(node), now_ns)), 120)),
                 section("Custom metrics", lines(list(_metrics(state, node.id, now_ns)), 120)),
-                shorten(
-                    section("Connection from this machine", self._connection(node) if state.has_connections else "")
-                ),
+                shorten(section("Connection from this machine", connection)),
                 section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
             )
         )
+
+    def _summary(self, node: NodeState) -> str:
+        """Return the node's state in a sentence, followed by the findings that add to it."""
+        view = self._view
+        member = view.health.members.get(node.id) or MemberHealth(node.id)
+        sentence = view.state.role_word(member) if member.reason is None else member.reason.text
+        if member.is_lost and member.label and member.label != member.lost_text:
+            sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
+        last_ns = member.took_part_ns
+        last_seen = "" if last_ns is None else f"It last took part {age_text(view.now_ns - last_ns)} ago."
+
+        html = paragraph(sentence, last_seen)
+        for finding in view.health.findings:
+            if node.id in finding.nodes and finding.text not in sentence:
+                html += paragraph("", finding.text.removeprefix(sentence).strip())
+        return html
 
     # Reports
 
@@ -149,10 +152,11 @@ class NodeDetails(DetailsPage):
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
         """Yield what each node reports about this one."""
         view = self._view
-        state = self._view.state
-        now_ns = self._view.now_ns
+        state = view.state
+        now_ns = view.now_ns
         gateways = observers_by_node(state.observers.values(), connected_only=True)
-        for name, gateway in sorted(gateways.items(), key=lambda item: (item[0] != node.id, name_order(item[0]))):
+        for name in sorted(gateways, key=lambda name: (name != node.id, name_order(name))):
+            gateway = gateways[name]
             if name == node.id:
                 at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
                 yield DetailLine(name, *_own_report(gateway), at)
@@ -168,20 +172,25 @@ class NodeDetails(DetailsPage):
     def _connection(self, node: NodeState) -> str:
         """Return the state and the quality of this program's connection to the node's gateway."""
         view = self._view
-        own = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
-        if own is None:
+        observer = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
+        if observer is None:
             return paragraph("", f"There is no connection to {node.id}.")
-        return lines([DetailLine("State", phase_text(own, view.now_ns)[1]), *_quality(own)], 120)
+        _level, phase = phase_text(observer, view.now_ns)
+        return lines([DetailLine("State", phase), *_quality(observer)], 120)
 
     def _status(self, state: ClusterState) -> str | None:
         """Return the text of the last status that the node's own gateway sent."""
-        own = observers_by_node(state.observers.values()).get(self.subject)
-        return None if own is None or own.report.status is None else own.report.status.observation.text
+        observer = observers_by_node(state.observers.values()).get(self.subject)
+        if observer is None or observer.report.status is None:
+            return None
+        return observer.report.status.observation.text
 
     def _raw_status(self) -> str:
         text = self._status(self._view.state)
-        shown = "" if text is None else self.message("status", text)[1]
-        return f'<a name="status"></a>{shown}' if shown else ""
+        if text is None:
+            return ""
+        _link, html = self.message("status", text)
+        return f'<a name="status"></a>{html}' if html else ""
 
     def _toggle_json(self) -> None:
         self.opened = "" if self.opened else "status"
@@ -193,33 +202,35 @@ class NodeDetails(DetailsPage):
     def _address(self) -> Address | None:
         """Return the address of the node's own gateway."""
         source = self._view.source
-        own = observers_by_node(self._view.state.observers.values()).get(self.subject)
-        if source is None or own is None:
+        observer = observers_by_node(self._view.state.observers.values()).get(self.subject)
+        if source is None or observer is None:
             return None
+
         addresses = source.config.addresses
-        if own.capabilities.lists_servers and addresses:
+        if observer.capabilities.lists_servers and addresses:
             # The other members come from the member list.
-            return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
-        return next(
-            (address for address in addresses if address.name == own.name),
-            addresses[0] if len(addresses) == 1 else None,
-        )
+            return replace(parse_address(observer.name), scheme=addresses[0].scheme, source=addresses[0].source)
+        if len(addresses) == 1:
+            return addresses[0]
+        return next((address for address in addresses if address.name == observer.name), None)
 
     def _addresses(self, node: NodeState) -> str:
-        found = [(self._view.wording.address, node.address.removesuffix(":"))]
-        if self._view.state.lists_servers:
-            found.append(("Member ID", node.member_id))
-        else:
-            found.insert(0, ("Gateway", str(self._address() or "")))
+        lists_servers = self._view.state.lists_servers
+        rows = []
         if self.title != node.id:
-            found.insert(0, ("Name", node.id))
-        return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
+            rows.append(("Name", node.id))
+        if not lists_servers:
+            rows.append(("Gateway", str(self._address() or "")))
+        rows.append((self._view.wording.address, node.address.removesuffix(":")))
+        if lists_servers:
+            rows.append(("Member ID", node.member_id))
+        return lines([DetailLine(name, address or UNKNOWN) for name, address in rows], 120)
 
     def _copy_addresses(self) -> None:
         gateway = self._address()
         node = self._view.state.nodes.get(self.subject)
-        found = ("" if gateway is None else str(gateway), "" if node is None else node.address)
-        copy_to_clipboard(plain_numbers("\n".join(filter(None, found))))
+        addresses = ("" if gateway is None else str(gateway), "" if node is None else node.address)
+        copy_to_clipboard(plain_numbers("\n".join(filter(None, addresses))))
 
     def _start_test(self) -> None:
         source = self._view.source
@@ -238,17 +249,22 @@ class NodeDetails(DetailsPage):
     def _comparison(self, node: NodeState) -> str:
         """Compare the node with the leader. Values of an old report are dimmed, and the heading says how old."""
         view = self._view
-        state = self._view.state
+        state = view.state
         nodes = [node]
         leader = state.nodes.get(view.health.leader or "")
         if leader is not None and leader is not node:
             nodes.append(leader)
-        rows = [(name, *(value(node) for node in nodes)) for name, value in self._values()]
-        rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]  # no server reports all of these values
-        old = [column for column, node in enumerate(nodes, 1) if node.is_stale]
+
+        rows = []
+        for name, text_of in self._values():
+            texts = [text_of(node) for node in nodes]
+            if set(texts) != {UNKNOWN}:  # no server reports all of these values
+                rows.append((name, *texts))
+
+        stale_columns = [column for column, node in enumerate(nodes, 1) if node.is_stale]
         heads = [node.id + self._stale_age(node) for node in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
-        return section(title, table(heads, rows, old))
+        return section(title, table(heads, rows, stale_columns))
 
     def _stale_age(self, node: NodeState) -> str:
         if node.reported_ns is None or not node.is_stale:
@@ -282,68 +298,77 @@ class NodeDetails(DetailsPage):
 
     def _storage_values(self) -> Iterator[tuple[str, Callable[[NodeState], str]]]:
         """Yield what members report about their disks, databases and certificates, if they do."""
-        own = observers_by_node(self._view.state.observers.values())
-        reports = {node: observer.report for node, observer in own.items()}
+        observers = observers_by_node(self._view.state.observers.values())
+        reports = {node: observer.report for node, observer in observers.items()}
 
         def writes_text(name: str, node: NodeState) -> str:
             report = reports.get(node.id, MemberReport())
-            found = [
+            stats = [
                 disk_writes.stats
                 for measurement in report.measurements
                 for disk_writes in measurement.writes
                 if disk_writes.name == name
             ]
-            return latency_text(found[-1].p99_value_ms if found else None)
+            return latency_text(stats[-1].p99_value_ms if stats else None)
 
-        def size(node: NodeState) -> str:
-            found = reports.get(node.id, MemberReport()).measurements
-            if not found or found[-1].size_bytes is None:
+        def database_text(node: NodeState) -> str:
+            report = reports.get(node.id, MemberReport())
+            latest = report.measurements[-1] if report.measurements else None
+            if latest is None or latest.size_bytes is None:
                 return UNKNOWN
-            size = size_text(found[-1].size_bytes, found[-1].quota_bytes)
-            return ", ".join(filter(None, (size, adviser_of(own.values()).forecast(reports[node.id]))))
+            size = size_text(latest.size_bytes, latest.quota_bytes)
+            forecast = adviser_of(observers.values()).forecast(report)
+            return f"{size}, {forecast}" if forecast else size
 
-        def certificate(node: NodeState) -> str:
-            known = reports.get(node.id, MemberReport()).certificate
-            return UNKNOWN if known is None else format_timestamp(known.value.expires_s * NS)[:10]
+        def expiry_text(node: NodeState) -> str:
+            certificate = reports.get(node.id, MemberReport()).certificate
+            return UNKNOWN if certificate is None else format_timestamp(certificate.value.expires_s * NS)[:10]
 
-        storage = [measurement for report in reports.values() for measurement in report.measurements]
-        for name in dict.fromkeys(writes.name for known in storage for writes in known.writes):
+        measurements = [measurement for report in reports.values() for measurement in report.measurements]
+        for name in dict.fromkeys(writes.name for measurement in measurements for writes in measurement.writes):
             yield f"{name[:1].upper()}{name[1:]}, p99", partial(writes_text, name)
-        if storage:
-            yield "Database", size
+        if measurements:
+            yield "Database", database_text
         if any(report.certificate for report in reports.values()):
-            yield "Certificate until", certificate
+            yield "Certificate until", expiry_text
 
     def _snapshot(self, node: NodeState) -> str:
-        if node.snapshot is None or node.snapshot.value.index is None:
-            return UNKNOWN if node.snapshot is None else "none"
+        if node.snapshot is None:
+            return UNKNOWN
         snapshot = node.snapshot.value
-        term = "" if snapshot.term is None else f"term {snapshot.term}"
-        more = ", ".join(filter(None, (term, "" if snapshot.size_bytes is None else size_text(snapshot.size_bytes))))
-        return amount_text(snapshot.index) + (f" ({more})" if more else "")
+        if snapshot.index is None:
+            return "none"
+
+        details = []
+        if snapshot.term is not None:
+            details.append(f"term {snapshot.term}")
+        if snapshot.size_bytes is not None:
+            details.append(size_text(snapshot.size_bytes))
+        index = amount_text(snapshot.index)
+        return f"{index} ({', '.join(details)})" if details else index
 
 
 def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
     """Yield what is known of round trip, clock skew and dropped messages."""
+    traffic = gateway.traffic
     # The round trip of a connection that is gone would look like a sign of life.
-    if gateway.traffic.rtt_ns is not None and gateway.connection.phase in {Phase.LIVE, Phase.POLLING}:
-        yield DetailLine("Round trip", latency_text(gateway.traffic.rtt_ns / 1e6))
-    if gateway.traffic.clock_offset_ns is not None:
-        yield DetailLine("Clock skew", signed_text(latency_text, gateway.traffic.clock_offset_ns / 1e6))
-    if gateway.traffic.not_understood:
-        counts = gateway.traffic.malformed, gateway.traffic.counters.unknown
-        yield DetailLine("Not understood", "{} malformed, {} of unknown type".format(*counts))
+    if traffic.rtt_ns is not None and gateway.connection.phase in {Phase.LIVE, Phase.POLLING}:
+        yield DetailLine("Round trip", latency_text(traffic.rtt_ns / 1e6))
+    if traffic.clock_offset_ns is not None:
+        yield DetailLine("Clock skew", signed_text(latency_text, traffic.clock_offset_ns / 1e6))
+
+    if traffic.not_understood:
+        yield DetailLine("Not understood", f"{traffic.malformed} malformed, {traffic.counters.unknown} of unknown type")
     if gateway.not_understood is not None:
         yield DetailLine("Last reason", "", gateway.not_understood.value)
     if gateway.skipped:
-        yield DetailLine(
-            "Fields skipped", f"in {plural(gateway.traffic.counters.partly_parsed, 'message')}", gateway.skipped
-        )
+        yield DetailLine("Fields skipped", f"in {plural(traffic.counters.partly_parsed, 'message')}", gateway.skipped)
+
     if gateway.capabilities.numbers_messages:
-        yield DetailLine("Dropped", plural(gateway.traffic.lost, "message"))
+        yield DetailLine("Dropped", plural(traffic.lost, "message"))
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
         # It does not number its messages, so only missing statuses are noticed.
-        missed = gateway.traffic.counters.missed_statuses
+        missed = traffic.counters.missed_statuses
         yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None detected")
 
 
@@ -354,6 +379,7 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
         return "Its gateway reports that it is down.", ""
     if report.role is None:
         return "No status yet.", ""
+
     role = report.other_role or gateway.capabilities.role_text(report.role.value).capitalize()
     emphasis = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
     if report.role.value is Role.LEADER or report.status is None:
@@ -384,8 +410,10 @@ def _latencies(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
 
 def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine]:
     observer = observers_by_node(state.observers.values()).get(node)
-    if observer is None or (table := observer.report.metrics) is None:
+    if observer is None or observer.report.metrics is None:
         return
+
+    table = observer.report.metrics
     present = present_metrics(state, observer)
     for name, metric in islice(table.value.metrics.items(), _MAX_METRICS):
         title = f"Count of {name}" if metric.is_distribution else name
@@ -394,8 +422,10 @@ def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine
         yield DetailLine(
             one_line(title), sent_number_text(metric.value), one_line(f"({metric.type}) {metric.help}"), age
         )
-    if (more := len(table.value.metrics) - _MAX_METRICS) > 0:
-        yield DetailLine(f"{count_text(more)} more", "", "They are in the list Custom metrics.")
+
+    omitted_count = len(table.value.metrics) - _MAX_METRICS
+    if omitted_count > 0:
+        yield DetailLine(f"{count_text(omitted_count)} more", "", "They are in the list Custom metrics.")
 
 
 def _age_if_old(at_ns: int, now_ns: int) -> str:
@@ -419,11 +449,13 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
     history = node.history
     if history is None:
         return
+
     if history.stats is not None:
         stats = history.stats
         restarts = "1 restart" if stats.total_restarts == 1 else f"{amount_text(stats.total_restarts)} restarts"
         crashes = "1 crash" if stats.total_crashes == 1 else f"{amount_text(stats.total_crashes)} crashes"
         yield DetailLine("In total", f"{restarts}, {crashes}")
+
     for event in reversed(history.events[-MAX_HISTORY:]):
         at = UNKNOWN if event.at_ns is None else date_time_text(event.at_ns, times, with_zone=True)
         term = f"term {event.term}" if event.term else ""
@@ -433,7 +465,8 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
 def _test_line(result: CheckResult) -> DetailLine:
     """Return one step of the connection test."""
     signs = {Outcome.OK: "✓", Outcome.FAILED: "✕", Outcome.NOTE: "!", Outcome.SKIPPED: "·"}
-    is_wrong = result.outcome in (Outcome.FAILED, Outcome.NOTE)
     text = " ".join(filter(None, (result.text, result.advice)))
     name = f"{signs[result.outcome]} {step_name(result.step)}"
-    return DetailLine(name, text if is_wrong else "", "" if is_wrong else text)
+    if result.outcome in (Outcome.FAILED, Outcome.NOTE):
+        return DetailLine(name, emphasis=text)
+    return DetailLine(name, emphasis="", text=text)
