@@ -36,19 +36,21 @@ def action_context(view: ViewContext) -> ActionContext:
     source = view.source
     monitor = view.live
     shown = view.navigator.shown
-    if view.navigator.incident:
-        opened = "the incident"
-    elif view.navigator.selected:
-        opened = "the selected time"
+    if shown == OnStartPage():
+        in_front = ""
+    elif isinstance(shown, Live) and view.navigator.incident:
+        in_front = "the incident"
+    elif isinstance(shown, Live) and view.navigator.selected:
+        in_front = "the selected time"
     else:
-        opened = ""
-    in_front = opened if opened and isinstance(shown, Live) else _IN_FRONT[type(shown)]
+        in_front = _IN_FRONT[type(shown)]
+
     return ActionContext(
         is_watching=source is not None,
         is_connected=monitor is not None,
         has_history=source is not None and source.recording_path is not None,
         has_live=live_of(shown) is not None,
-        in_front="" if shown == OnStartPage() else in_front,
+        in_front=in_front,
         is_start_page=isinstance(shown, OnStartPage),
         is_demo=view.demo is not None,
         compares_data=monitor is not None and monitor.can_compare_data,
@@ -93,6 +95,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         needs=lambda context: "" if context.in_front else "Nothing is open.",
         dynamic_title=lambda context: f"C&lose {context.in_front}".strip(),
     )
+
     side = panels.side
     yield Action(
         id="verdict.why",
@@ -113,6 +116,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         is_on=partial(side.is_open, "demo"),
         synonyms="demo chaos stop partition",
     )
+
     yield Action(
         id="events.incidents",
         title="Show &incidents",
@@ -122,13 +126,11 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         needs=needs_data,
         synonyms="incidents alerts alarms notifications diff what changed",
     )
-    forwards = partial(_jump, panels, 1)
-    back = partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
     yield Action(
         id="events.next",
         title="&Next incident",
-        run=forwards,
+        run=partial(_jump, panels, 1),
         place=MenuSection.EVENTS,
         keys="Ctrl+G",
         needs=needs_data,
@@ -137,7 +139,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     yield Action(
         id="events.previous",
         title="&Previous incident",
-        run=back,
+        run=partial(_jump, panels, -1),
         place=MenuSection.EVENTS,
         keys="Ctrl+Shift+G",
         needs=needs_data,
@@ -151,6 +153,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         tip="List the errors that servers sent, and the connections that they rejected",
         needs=needs_data,
     )
+
     yield Action(
         "window.full",
         "&Full screen",

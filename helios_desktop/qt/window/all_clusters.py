@@ -87,8 +87,9 @@ class ClusterSummary(NamedTuple):
     def text(self) -> str:
         """Everything on the card, for screen readers."""
         headline = self.headline
-        parts = (self.name, self.environment, f"{headline.text} {headline.duration}".strip(), headline.sentence)
-        return ". ".join(part for part in (*parts, *(card.text for card in self.nodes)) if part)
+        parts = [self.name, self.environment, f"{headline.text} {headline.duration}".strip(), headline.sentence]
+        parts += [card.text for card in self.nodes]
+        return ". ".join(filter(None, parts))
 
 
 class AllClusters(QWidget):
@@ -107,29 +108,33 @@ class AllClusters(QWidget):
         self.search = ToolButton("Search", "search")
         self.cards: dict[OpenCluster, ClusterCard] = {}
         self.incidents: list[IncidentButton] = []
-        self._listed: list[ClusterIncident] = []
+        self._entries: list[ClusterIncident] = []
+
         self._heading = make_label("Incidents", kind="heading")
         self._content = QWidget()
         self._scroll = scroll_area(self._content)
         self._grid = QGridLayout()
         self._rows = vbox()
-        self._placed: tuple[list[ClusterCard], int] = [], 0
+        self._arrangement: tuple[list[ClusterCard], int] = [], 0
+
         self._build()
         view.appearance_changed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Update the cards, the worst cluster first, and the incidents."""
-        opened = self._host.opened
-        for gone in self.cards.keys() - set(opened):
-            self.cards.pop(gone).deleteLater()
-        for cluster in opened:
+        clusters = self._host.opened
+        for closed_cluster in self.cards.keys() - set(clusters):
+            self.cards.pop(closed_cluster).deleteLater()
+        for cluster in clusters:
             if cluster not in self.cards:
-                card = self.cards[cluster] = ClusterCard(self._view, cluster)
-                card.clicked.connect(lambda _is_checked, chosen=cluster: self.chosen.emit(chosen))
+                card = ClusterCard(self._view, cluster)
+                card.clicked.connect(lambda _is_checked, cluster=cluster: self.chosen.emit(cluster))
+                self.cards[cluster] = card
             self.cards[cluster].refresh()
-        order = sorted(opened, key=lambda cluster: WORST_FIRST.index(self.cards[cluster].summary.level))
+
+        order = sorted(clusters, key=lambda cluster: WORST_FIRST.index(self.cards[cluster].summary.level))
         self.cards = {cluster: self.cards[cluster] for cluster in order}
-        self._list_incidents(opened)
+        self._list_incidents(clusters)
         self._place()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
@@ -137,31 +142,36 @@ class AllClusters(QWidget):
         super().resizeEvent(event)
         self._place()
 
-    def _list_incidents(self, opened: Sequence[OpenCluster]) -> None:
-        incidents = (incident for cluster in opened for incident in incidents_of(cluster))
-        listed = sorted(incidents, key=lambda row: row.incident.since_ns, reverse=True)[:_MAX_INCIDENTS]
-        if listed != self._listed:
-            self._listed = listed
+    def _list_incidents(self, clusters: Sequence[OpenCluster]) -> None:
+        all_entries = [entry for cluster in clusters for entry in incidents_of(cluster)]
+        entries = sorted(all_entries, key=lambda entry: entry.incident.since_ns, reverse=True)[:_MAX_INCIDENTS]
+        if entries != self._entries:
+            self._entries = entries
             for row in self.incidents:
                 row.deleteLater()
-            self.incidents = [IncidentButton(self._view, incident) for incident in listed]
-            for row, incident in zip(self.incidents, listed, strict=True):
-                row.clicked.connect(lambda _is_checked, chosen=incident: self.event_chosen.emit(*chosen[:2]))
+            self.incidents = [IncidentButton(self._view, entry) for entry in entries]
+            for row, entry in zip(self.incidents, entries, strict=True):
+                row.clicked.connect(lambda _is_checked, entry=entry: self.event_chosen.emit(entry.opened, entry.number))
                 self._rows.addWidget(row)
-            self._heading.setVisible(bool(listed))
+            self._heading.setVisible(bool(entries))
+
         for row in self.incidents:
             row.refresh()  # the duration of an active incident grows
 
     def _place(self) -> None:
         cards = list(self.cards.values())
-        columns = max(1, min(max(len(cards), 2), (self.width() - _GAP) // scaled(_MIN_WIDTH_PX)))
-        if (cards, columns) != self._placed:
-            self._placed = cards, columns
-            for number, card in enumerate(cards):
-                self._grid.removeWidget(card)
-                self._grid.addWidget(card, *divmod(number, columns))
-            for column in range(max(columns, self._grid.columnCount())):
-                self._grid.setColumnStretch(column, column < columns)
+        max_columns = max(1, (self.width() - _GAP) // scaled(_MIN_WIDTH_PX))
+        columns = min(max(len(cards), 2), max_columns)
+        if (cards, columns) == self._arrangement:
+            return
+
+        self._arrangement = cards, columns
+        for number, card in enumerate(cards):
+            row, column = divmod(number, columns)
+            self._grid.removeWidget(card)
+            self._grid.addWidget(card, row, column)
+        for column in range(max(columns, self._grid.columnCount())):
+            self._grid.setColumnStretch(column, 1 if column < columns else 0)
 
     def _build(self) -> None:
         bar = hbox(self.cluster, None, self.search, margins=(MARGIN - PADDING, 5, MARGIN - PADDING, 5))
@@ -197,10 +207,11 @@ class ClusterIncident(NamedTuple):
 class IncidentButton(RowButton):
     """A row with the time, cluster, description and duration of an incident."""
 
-    def __init__(self, view: ViewContext, listed: ClusterIncident) -> None:
+    def __init__(self, view: ViewContext, entry: ClusterIncident) -> None:
         super().__init__()
         self._view = view
-        self._listed = listed
+        self._entry = entry
+
         self._symbol = Symbol()
         self._texts = (Text("dim"), Text("dim"), Text("", MEDIUM), Text("dim"))
         when, cluster, sentence, duration = self._texts
@@ -208,22 +219,32 @@ class IncidentButton(RowButton):
         cluster.setFixedWidth(scaled(88))
         margins = OUTDENT, 5, OUTDENT, 5
         self.setLayout(hbox(when, self._symbol, cluster, sentence, duration, margins=margins, grows=sentence))
-        show_tip(self, listed.row.sentence)
-        self.setAccessibleName(f"{listed.opened.shown_config.name}: {listed.opened.names.shorten(listed.row.sentence)}")
+
+        show_tip(self, entry.row.sentence)
+        self.setAccessibleName(f"{entry.opened.shown_config.name}: {entry.opened.names.shorten(entry.row.sentence)}")
 
     def refresh(self) -> None:
         """Show the incident, in grey if it is over."""
         theme = self._view.theme
-        row = self._listed.row
-        (opened, _number, incident) = self._listed
+        row = self._entry.row
+        opened = self._entry.opened
+        incident = self._entry.incident
+        symbol = incident_symbol(incident)
+        self._symbol.display(symbol, lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary)
+
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
-        symbol = incident_symbol(incident)
         px = measures_for(self.window().width()).body
-        self._symbol.display(symbol, lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary)
         lines = when, opened.shown_config.name, opened.names.shorten(row.sentence), row.duration
         for label, line in zip(self._texts, lines, strict=True):
             label.display(line, px)
+
+
+class _NodeRow(NamedTuple):
+    symbol: Symbol
+    name: Text
+    state: Text
+    brief: Text
 
 
 class ClusterCard(RowButton):
@@ -240,6 +261,7 @@ class ClusterCard(RowButton):
         self._opened = opened
         self._problems = ProblemTracker()
         self.summary = ClusterSummary("", "", Health.UNKNOWN, Headline("", "", ""))
+
         self._name = Text("", SEMIBOLD)
         self.badge = Badge()
         self._domain = Text("faint")
@@ -249,10 +271,12 @@ class ClusterCard(RowButton):
         self._title.setFixedHeight(scaled(40))
         self._sentence.setWordWrap(True)
         self._sentence.setAlignment(Qt.AlignmentFlag.AlignTop)
-        self._nodes: list[tuple[Symbol, Text, Text, Text]] = []
+
+        self._nodes: list[_NodeRow] = []
         self._rows = vbox(gap=10, margins=(0, _GAP, 0, _GAP))
         self._commits = Text("faint")
         self._rate = Text("")
+
         top = hbox(self._name, self.badge, self._domain, grows=self._domain)
         title = hbox(self._title, self._duration, gap=12, grows=self._duration)
         commits = hbox(self._commits, None, self._rate)
@@ -261,12 +285,14 @@ class ClusterCard(RowButton):
 
     def refresh(self) -> None:
         """Update the card and `summary` from the cluster's current state."""
-        summary = self.summary = summary_of(self._opened, self._problems, self._view)
+        self.summary = summary_of(self._opened, self._problems, self._view)
+        summary = self.summary
         theme = self._view.theme
         measures = measures_for(self.window().width())
         headline = summary.headline
         band = theme.band(summary.level)
         room = self.width() - 2 * OUTDENT
+
         self.setAccessibleName(summary.text)
         show_tip(self, "\n".join(card.node for card in summary.nodes))
         show_health(self, summary.level)
@@ -274,6 +300,7 @@ class ClusterCard(RowButton):
         fill = band.badge if is_production(summary.environment) else None
         self.badge.show_text(summary.environment, fill, band.text)
         self._domain.display(self._opened.names.label, measures.body)
+
         px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
         self._title.display(headline.text, px)
         self._duration.display(headline.duration, px)
@@ -281,25 +308,25 @@ class ClusterCard(RowButton):
         show_text(self._sentence, f"{headline.sentence} {headline.warning}".rstrip())
         self._commits.display("Commits", measures.body)
         self._rate.display(rate_text(summary.commits), measures.title)
-        self._keep_rows(len(summary.nodes))
-        for card, (symbol, name, state, brief) in zip(summary.nodes, self._nodes, strict=True):
-            symbol.display(
-                card.symbol, band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(card.role)
-            )
-            name.display(fit_name(self._opened.names, card.node, measures.body, room / 2), measures.body)
-            state.display(card.state, measures.body)
-            brief.display(card.brief, measures.body)
+
+        self._set_row_count(len(summary.nodes))
+        for card, row in zip(summary.nodes, self._nodes, strict=True):
+            colour = band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(card.role)
+            row.symbol.display(card.symbol, colour)
+            row.name.display(fit_name(self._opened.names, card.node, measures.body, room / 2), measures.body)
+            row.state.display(card.state, measures.body)
+            row.brief.display(card.brief, measures.body)
         self.update()
 
-    def _keep_rows(self, count: int) -> None:
+    def _set_row_count(self, count: int) -> None:
         while len(self._nodes) > count:
             for label in self._nodes.pop():
                 label.deleteLater()
         while len(self._nodes) < count:
-            brief = Text("faint")
-            brief.setAlignment(Qt.AlignmentFlag.AlignRight)
-            self._nodes.append((Symbol(), Text("", SEMIBOLD), Text("faint"), brief))
-            self._rows.addLayout(hbox(*self._nodes[-1], grows=brief))
+            row = _NodeRow(symbol=Symbol(), name=Text("", SEMIBOLD), state=Text("faint"), brief=Text("faint"))
+            row.brief.setAlignment(Qt.AlignmentFlag.AlignRight)
+            self._nodes.append(row)
+            self._rows.addLayout(hbox(*row, grows=row.brief))
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
         """Fit the headline and the names."""
@@ -315,28 +342,24 @@ class ClusterCard(RowButton):
         theme = self._view.theme
         summary = self.summary
         ink = theme.band(summary.level).text
-        graph = QRectF(OUTDENT, self.height() - OUTDENT - _GRAPH_PX, self.width() - 2 * OUTDENT, _GRAPH_PX)
-        line = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark
-        painter.fillRect(QRectF(graph.left(), graph.bottom(), graph.width(), 1), line)
+        area = QRectF(OUTDENT, self.height() - OUTDENT - _GRAPH_PX, self.width() - 2 * OUTDENT, _GRAPH_PX)
+        axis_colour = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark
+        painter.fillRect(QRectF(area.left(), area.bottom(), area.width(), 1), axis_colour)
+
         source = self._opened.monitor
         series = None if source is None else source.series.get(_COMMITS)
         if source is None or series is None or not len(series):
             return
-        until = source.now_ns() / 1e9
+
+        until_s = source.now_ns() / 1e9
         times = series.times_s
         values = series.values
-        since = min(max(float(times[0]), until - _SPAN_S), until - _MIN_SPAN_S)
-        first = int(times.searchsorted(since))
+        since_s = min(max(float(times[0]), until_s - _SPAN_S), until_s - _MIN_SPAN_S)
+        first = int(times.searchsorted(since_s))
         top = round_axis_top(float(values[first:].max(initial=1.0)))
         samples = zip(times[first:].tolist(), values[first:].tolist(), strict=True)
         draw_graph(
-            painter=painter,
-            area=graph,
-            samples=samples,
-            breaks=series.breaks_s.tolist(),
-            span=(since, until),
-            top=top,
-            pen=QPen(ink, 0),
+            painter, area, samples, breaks=series.breaks_s.tolist(), span=(since_s, until_s), top=top, pen=QPen(ink, 0)
         )
 
 
@@ -344,13 +367,14 @@ def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
     """Return the latest version of each incident in a cluster's memory, oldest first; empty without a monitor."""
     if opened.monitor is None:
         return []
+
     log = opened.monitor.log
-    found: dict[tuple[str, int], ClusterIncident] = {}
+    latest_by_key: dict[tuple[str, int], ClusterIncident] = {}
     for number in log.select(_INCIDENTS, log.first):
         event = log[number]
         if isinstance(event.body, Incident):
-            found[event.body.key] = ClusterIncident(opened, number, event.body)
-    return list(found.values())
+            latest_by_key[event.body.key] = ClusterIncident(opened, number, event.body)
+    return list(latest_by_key.values())
 
 
 def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext) -> ClusterSummary:
@@ -361,10 +385,12 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         problems: Is updated. Pass the same tracker in each call for this cluster.
         view: Supplies only the time format.
     """
+    level, _status = state_of(opened)
     source = opened.monitor
     if source is None:
         headline = Headline("Not connected", "", opened.message or "Connecting…")
-        return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, state_of(opened)[0], headline)
+        return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, level, headline)
+
     state = source.state
     now_ns = source.now_ns()
     health = assess(state, now_ns)
@@ -372,7 +398,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     return ClusterSummary(
         name=opened.shown_config.name,
         environment=environment_of(source),
-        level=state_of(opened)[0],
+        level=level,
         headline=headline_of(state, health, problem, now_ns, view.times),
         nodes=tuple(cards_of(state, health, now_ns, view.times)),
         commits=_current_commits(source, is_stopped=health.writes is Writes.STOPPED),
@@ -384,5 +410,5 @@ def _current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None
     if is_stopped:
         return 0.0
     series = source.series.get(_COMMITS)
-    found = None if series is None else value_at(series, source.now_ns() / 1e9)
-    return None if found is None else found[1]
+    sample = None if series is None else value_at(series, source.now_ns() / 1e9)
+    return None if sample is None else sample[1]

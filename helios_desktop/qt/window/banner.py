@@ -42,7 +42,7 @@ from helios_protocol.names import sorted_names
 
 _MAX_REMARKS_LENGTH: Final = 400
 _CONFIRMATION_MS: Final = 20_000
-"""How long a confirmation is shown. It would hide a problem."""
+"""How long a confirmation is shown. It does not stay, because it would hide a problem."""
 
 
 class Banner(QFrame):
@@ -59,17 +59,19 @@ class Banner(QFrame):
         super().__init__()
         self._view = view
         self._problems = ProblemTracker()
-        self._notice = ""
+        self._error = ""
         self._confirmation: tuple[str, Path | None] | None = None
         self._confirmation_timer = QTimer(self, singleShot=True, interval=_CONFIRMATION_MS)
         self._remarks: tuple[str, ...] = ()
-        self._shown = ("", "")
+
+        self._cause_and_step = ("", "")
         self._details = ""
         self._set_aside: Path | None = None
         self._offered_gateway = ""
-        self._dismissed: set[str] = set()
+        self._dismissed_gateways: set[str] = set()
         self._dismissed_doubts: list[Event] = []
         self._signed_out: list[OpenCluster] = []
+
         self._symbol = QLabel()
         self.label = QLabel()
         self.countdown = QLabel()
@@ -94,6 +96,7 @@ class Banner(QFrame):
             self.open_file,
             self.dismiss,
         )
+
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.navigator.changed.connect(self.refresh)
@@ -103,17 +106,17 @@ class Banner(QFrame):
     @property
     def text(self) -> str:
         """The shown message, with the cause and the next step, as one string; "" if the banner is hidden."""
-        return "" if self.isHidden() else " ".join(filter(None, self._shown))
+        return "" if self.isHidden() else " ".join(filter(None, self._cause_and_step))
 
     def show_error(self, message: str) -> None:
         """Show a failure of the program until it is dismissed or the source changes; "" removes the message."""
-        self._notice = message
+        self._error = message
         self._confirmation = None
         self.refresh()
 
     def withdraw(self, message: str) -> None:
         """Hide a message of `show_error` that is no longer true, unless another has replaced it."""
-        if self._notice == message:
+        if self._error == message:
             self.show_error("")
 
     def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
@@ -149,16 +152,23 @@ class Banner(QFrame):
         self.refresh()
 
     def _open_written(self) -> None:
-        if self._confirmation is not None and (path := self._confirmation[1]) is not None:
-            if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path.absolute()))):
-                self._notice = f"Cannot open {path}: no program is set for this file type."
-            self._hide_confirmation()
+        if self._confirmation is None:
+            return
+        _message, path = self._confirmation
+        if path is None:
+            return
+
+        if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path.absolute()))):
+            self._error = f"Cannot open {path}: no program is set for this file type."
+        self._hide_confirmation()
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
-        self._notice = ""
+        self._error = ""
         self._confirmation = None
         self._remarks = self._view.source.config.remarks if self._view.source else ()
+
+    # Choosing the message
 
     def refresh(self) -> None:
         """Show the most important message, or hide the banner. Confirmations come first, then errors, then problems."""
@@ -167,17 +177,13 @@ class Banner(QFrame):
         recording = None if source is None else source.recording
         if recording is not None and recording.set_aside not in (None, self._set_aside):
             self._set_aside = recording.set_aside
-            self._notice = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
+            self._error = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
+
         problem = self._find_problem()
         if self._confirmation is not None:
-            message, path = self._confirmation
-            # Not every system has a program for recordings. They are in the list of recent ones instead.
-            offered = (
-                (self.dismiss,) if path is None or path.suffix == RECORDING_SUFFIX else (self.open_file, self.dismiss)
-            )
-            self._show(Health.HEALTHY, "", message, *offered)
-        elif self._notice:
-            self._show(Health.CRITICAL, self._notice, "", self.dismiss)
+            self._show_confirmation(*self._confirmation)
+        elif self._error:
+            self._show(Health.CRITICAL, self._error, "", self.dismiss)
         elif self._view.is_covered:  # a problem of the cluster would mislead on another page
             self.hide()
         elif self._remarks and problem is None:
@@ -196,10 +202,15 @@ class Banner(QFrame):
         elif self._signed_out:
             names = names_text([other.shown_config.name for other in self._signed_out])
             self._show(Health.DEGRADED, f"Not monitored until you sign in: {names}.", "", self.go_to)
-        elif not monitor or not (
-            self._show_doubt(monitor) or self._offer_to_drop(monitor) or self._ask_for_gateways(monitor)
-        ):
+        elif monitor is None or not self._show_offer(monitor):
             self.hide()
+
+    def _show_confirmation(self, message: str, path: Path | None) -> None:
+        # Not every system has a program for recordings. They are in the list of recent ones instead.
+        if path is None or path.suffix == RECORDING_SUFFIX:
+            self._show(Health.HEALTHY, "", message, self.dismiss)
+        else:
+            self._show(Health.HEALTHY, "", message, self.open_file, self.dismiss)
 
     def _show_remarks(self) -> None:
         first, *others = self._remarks
@@ -212,32 +223,35 @@ class Banner(QFrame):
         view = self._view
         if view.live is None or not view.latest.has_connections:
             return None
+
         state = view.latest
-        wanted = (observer for observer in active_observers(state) if not state.is_removed(observer))
-        problem = self._problems.update(wanted, view.end_ns)
+        observers = (observer for observer in active_observers(state) if not state.is_removed(observer))
+        problem = self._problems.update(observers, view.end_ns)
         if problem is None or (view.latest_health.level is Health.UNKNOWN and view.is_present):
             return None
+
         member = view.latest_health.members.get(problem.observer.node or "")
-        is_known = member is not None and member.is_lost and not needs_sign_in(problem.observer)
-        return None if is_known else problem
+        is_in_header = member is not None and member.is_lost and not needs_sign_in(problem.observer)
+        return None if is_in_header else problem
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
-        observer = problem.observer
-        needs_login = needs_sign_in(observer)
-        offered = []
+        connection = problem.observer.connection
+        needs_login = needs_sign_in(problem.observer)
         # An open connection cannot be opened again, and after too many logins only waiting helps.
-        if (
-            not needs_login
-            and observer.connection.phase is not Phase.LIVE
-            and observer.connection.cause is not Cause.TOO_MANY_LOGINS
-        ):
-            offered.append(self.reconnect)
-        if needs_login or observer.connection.phase is Phase.REJECTED:
-            offered.append(self.sign_in)
-        self._show(
-            problem.level, problem.summary, problem.next_step, *offered, wait=problem.countdown(self._view.end_ns)
-        )
+        can_retry = connection.phase is not Phase.LIVE and connection.cause is not Cause.TOO_MANY_LOGINS
+        buttons = []
+        if can_retry and not needs_login:
+            buttons.append(self.reconnect)
+        if needs_login or connection.phase is Phase.REJECTED:
+            buttons.append(self.sign_in)
+
+        countdown = problem.countdown(self._view.end_ns)
+        self._show(problem.level, problem.summary, problem.next_step, *buttons, countdown=countdown)
         self._details = _details(problem, self._view.end_ns)
+
+    def _show_offer(self, monitor: Monitor) -> bool:
+        """Show the first offer that applies, and return whether there was one."""
+        return self._show_doubt(monitor) or self._offer_to_drop(monitor) or self._ask_for_gateways(monitor)
 
     def _show_doubt(self, monitor: Monitor) -> bool:
         """Say that this may be another cluster, and offer it a history of its own."""
@@ -252,7 +266,8 @@ class Banner(QFrame):
         """Offer to drop the address of a node that has left the cluster."""
         if len(monitor.config.addresses) < 2:
             return False
-        names = {address.name for address in monitor.config.addresses} - self._dismissed
+
+        names = {address.name for address in monitor.config.addresses} - self._dismissed_gateways
         for observer in filter(monitor.state.is_removed, active_observers(monitor.state)):
             if observer.name in names:
                 self._offered_gateway = observer.name
@@ -268,33 +283,38 @@ class Banner(QFrame):
         view = self._view
         if len(monitor.config.addresses) > 1:
             return False
-        only = next(
-            (observer for observer in active_observers(view.latest) if observer.node and not observer.is_simulated),
-            None,
-        )
+
+        observers = [observer for observer in active_observers(view.latest) if not observer.is_simulated]
+        gateway = next((observer for observer in observers if observer.node), None)
+        if gateway is None or gateway.node is None:
+            return False
         others = sorted_names(view.latest.nodes.keys() - observers_by_node(view.latest.observers.values()).keys())
-        if only is None or only.node is None or not others or only.name in self._dismissed:
+        if not others or gateway.name in self._dismissed_gateways or gateway.capabilities.lists_servers:
             return False
-        if only.capabilities.lists_servers:
-            return False
-        if only.name != self._offered_gateway:
-            self._offered_gateway = only.name
-            guessed = guess_gateways(monitor.config.addresses[0], only.node, view.latest)
-            self.addresses.setText(", ".join(str(address) for address in guessed))
+
+        if gateway.name != self._offered_gateway:
+            self._offered_gateway = gateway.name
+            guesses = guess_gateways(monitor.config.addresses[0], gateway.node, view.latest)
+            self.addresses.setText(", ".join(str(address) for address in guesses))
             self.addresses.setCursorPosition(0)
-        cause = f"You see only {only.node}."
+
+        cause = f"You see only {gateway.node}."
         step = view.names.shorten(f"Add the gateways of {names_text(others)}:")
         self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
         return True
 
+    # Widgets
+
     def _show(
-        self, level: Health, cause: str, step: str, *offered: ToolButton, symbol: str = "", wait: str = ""
+        self, level: Health, cause: str, step: str, *buttons: ToolButton, symbol: str = "", countdown: str = ""
     ) -> None:
-        self.countdown.setText(wait)
-        theme = self._view.theme
-        if self.isHidden() or (cause, step) != self._shown:
+        self.countdown.setText(countdown)
+        if self.isHidden() or (cause, step) != self._cause_and_step:
             announce(self, f"{cause} {step}".strip())
-        self._shown, self._details = (cause, step), f"{cause}\n{step}".strip()
+        self._cause_and_step = (cause, step)
+        self._details = f"{cause}\n{step}".strip()
+
+        theme = self._view.theme
         cause = self._view.names.shorten(cause)
         emphasis = f'<span style="color:{theme.text.name()};font-weight:500">{html.escape(cause)}</span>'
         text = f'{emphasis} <span style="color:{theme.text_secondary.name()}">{html.escape(step)}</span>'
@@ -302,10 +322,12 @@ class Banner(QFrame):
             self.label.setText(text)
             self._symbol.setPixmap(line_icon(symbol or LEVEL_SYMBOLS[level], theme.level_colour(level)).pixmap(ICON_PX))
             self.setAccessibleName(f"{cause} {step}".strip())
-        for button in (button for button in self._buttons if button is not self.copy):
-            button.setVisible(button in offered)
-        self.addresses.setVisible(self.add in offered)
-        is_offer = not {self.add, self.drop, self.go_to, self.save_as_new}.isdisjoint(offered)
+
+        for button in self._buttons:
+            if button is not self.copy:
+                button.setVisible(button in buttons)
+        self.addresses.setVisible(self.add in buttons)
+        is_offer = any(button in buttons for button in (self.add, self.drop, self.go_to, self.save_as_new))
         self.copy.setHidden(is_offer or level is Health.HEALTHY)
         self.show()
 
@@ -313,13 +335,15 @@ class Banner(QFrame):
         if self._confirmation is not None:
             self._hide_confirmation()
             return
+
         if not (self.add.isHidden() and self.drop.isHidden()):
-            self._dismissed.add(self._offered_gateway)
-        if not self.save_as_new.isHidden() and (monitor := self._view.live) is not None and monitor.doubt:
+            self._dismissed_gateways.add(self._offered_gateway)
+        monitor = self._view.live
+        if not self.save_as_new.isHidden() and monitor is not None and monitor.doubt:
             self._dismissed_doubts.append(monitor.doubt)
-        if not self._notice:
+        if not self._error:
             self._remarks = ()
-        self._notice = ""
+        self._error = ""
         self.refresh()
 
     def _build(self) -> None:
@@ -328,16 +352,18 @@ class Banner(QFrame):
         self.label.setWordWrap(True)
         self.label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
         self.label.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
-        self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
-        for entered in (self.addresses.returnPressed, self.add.clicked):
-            entered.connect(lambda: self.gateways_changed.emit(self.addresses.text(), ""))
-        self.drop.clicked.connect(lambda: self.gateways_changed.emit("", self._offered_gateway))
         self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(self.fontMetrics().horizontalAdvance("http://localhost:8001, " * 2))
+
+        self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
+        for signal in (self.addresses.returnPressed, self.add.clicked):
+            signal.connect(lambda: self.gateways_changed.emit(self.addresses.text(), ""))
+        self.drop.clicked.connect(lambda: self.gateways_changed.emit("", self._offered_gateway))
         self.copy.clicked.connect(lambda: copy_to_clipboard(plain_numbers(self._details)))
         self.open_file.clicked.connect(self._open_written)
         self._confirmation_timer.timeout.connect(self._hide_confirmation)
         self.dismiss.clicked.connect(self._dismiss)
+
         parts = self._symbol, self.label, self.countdown, self.addresses, *self._buttons
         row = hbox(*parts, gap=PADDING, margins=(MARGIN, 5, MARGIN, 4), grows=self.label)
         row.setStretchFactor(self.addresses, 1)
@@ -347,21 +373,23 @@ class Banner(QFrame):
 
 def _is_signed_out(cluster: OpenCluster) -> bool:
     observers = () if cluster.monitor is None else active_observers(cluster.monitor.state)
-    return any(map(needs_sign_in, observers)) and not any(
-        observer.connection.phase in RECEIVING for observer in observers if not needs_sign_in(observer)
-    )
+    if not any(map(needs_sign_in, observers)):
+        return False
+    return all(needs_sign_in(observer) for observer in observers if observer.connection.phase in RECEIVING)
 
 
 def _details(problem: ConnectionProblem, now_ns: int) -> str:
     """Return the text that *Copy details* puts on the clipboard."""
     observer = problem.observer
-    since = (
-        ""
-        if observer.connection.since_ns is None
-        else date_time_text(observer.connection.since_ns, TimeStyle.UTC, digits=9, with_zone=True)
-    )
-    response = observer.raft_disabled.value.strip() if observer.raft_disabled is not None else ""
-    detail = response or (observer.connection.detail if observer.connection.phase is Phase.POLLING else "")
-    state = phase_text(observer, now_ns)[1]
+    connection = observer.connection
+    since = ""
+    if connection.since_ns is not None:
+        since = date_time_text(connection.since_ns, TimeStyle.UTC, digits=9, with_zone=True)
+
+    detail = "" if observer.raft_disabled is None else observer.raft_disabled.value.strip()
+    if not detail and connection.phase is Phase.POLLING:
+        detail = connection.detail
+
+    _level, state = phase_text(observer, now_ns)
     lines = (since, observer_title(observer), state, problem.summary, problem.next_step, detail)
     return "\n".join(line for line in lines if line)

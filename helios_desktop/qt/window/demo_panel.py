@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QFrame, QGridLayout, QPushButton, QWidget
@@ -25,7 +25,7 @@ STOP_LEADER: Final = "Stop the leader"
 SLOW_MS: Final = 200
 _SPEEDS: Final = (1, 5, 10, 50)
 _COLUMNS: Final = 6
-"""So that a row has room for one, two or three buttons of equal width."""
+"""With six columns, a row has room for one, two or three buttons of equal width."""
 _MAX_NAMED_NODES: Final = 4
 """More nodes show only their numbers. A second row would move all buttons below it."""
 
@@ -76,6 +76,7 @@ class DemoPanel(QWidget):
         self._since_ns: dict[tuple[str, str], int] = {}
         """When each fault began, by its id and node."""
         self._speed = _SPEEDS[0]
+
         self.title = "Faults"
         self.nodes: dict[str, QPushButton] = {}
         self.buttons: dict[str, FaultButton] = {}
@@ -87,6 +88,7 @@ class DemoPanel(QWidget):
         self._choice.setProperty("kind", "well")
         self._node_grid = QGridLayout(self._choice)
         self._grid = QGridLayout()
+
         self.leader = ToolButton(STOP_LEADER, "stop", kind="primary")
         """For the headline band: stops the leader, or starts a node that is stopped."""
         self.leader.clicked.connect(self._stop_or_start)
@@ -114,6 +116,7 @@ class DemoPanel(QWidget):
             name = node if len(self.nodes) <= _MAX_NAMED_NODES else node.removeprefix("node")
             button.setText(name)
             button.setChecked(node == self._node)
+
         for fault in FAULTS:
             since_ns = self._since_ns.get((fault.id, self._node))
             self.buttons[fault.id].show_state(fault.name, _on_for_text(since_ns, now_ns))
@@ -123,18 +126,24 @@ class DemoPanel(QWidget):
 
     def refresh_leader(self) -> None:
         """Update the header's button `leader`, which offers to stop the leader, or to start a stopped node again."""
-        stopped = self._stopped_node()
-        self.leader.show_parts(*((STOP_LEADER, "stop") if stopped is None else (f"Start {stopped}", "play")))
-        self.leader.setEnabled(stopped is not None or self._view.latest.health.leader is not None)
+        stopped_node = self._stopped_node()
+        if stopped_node is None:
+            self.leader.show_parts(STOP_LEADER, "stop")
+            self.leader.setEnabled(self._view.latest.health.leader is not None)
+        else:
+            self.leader.show_parts(f"Start {stopped_node}", "play")
+            self.leader.setEnabled(True)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
         """Yield an entry per fault and node, and those for the whole cluster; none unless the demo is shown."""
         if self._view.demo is None:
             return
+
         entry = partial(PaletteEntry, group="Faults", synonyms="demo chaos inject", symbol="stop")
         self.refresh_leader()
         if self.leader.isEnabled():
             yield entry("fault.leader", self.leader.text(), run=self._stop_or_start)
+
         for node in self._view.latest.nodes:
             for fault in FAULTS:
                 run = partial(self._toggle, fault, node)
@@ -143,6 +152,7 @@ class DemoPanel(QWidget):
             for key in ("transfer", "snapshot", "remove"):
                 run = partial(self._send, [{"fault": key, "node": node}])
                 yield entry(f"fault.{key}.{node}", f"{self.buttons[key].text()}: {node}", run=run)
+
         for key in ("heal", "add"):
             yield entry(f"fault.{key}", self.buttons[key].text(), run=self.buttons[key].click)
 
@@ -155,18 +165,21 @@ class DemoPanel(QWidget):
         for button in self.nodes.values():
             button.hide()
             button.deleteLater()
+
         self.nodes = {}
         for number, node in enumerate(nodes):
-            self.nodes[node] = button = QPushButton()
+            button = QPushButton()
             button.setCheckable(True)
             button.setAutoExclusive(True)
             button.setProperty("kind", "segment")
             button.setFocusPolicy(Qt.FocusPolicy.TabFocus)
             button.clicked.connect(lambda _is_checked, node=node: self._choose(node))
             self._node_grid.addWidget(button, 0, number)
+            self.nodes[node] = button
+
         if self._node not in self.nodes:
-            self._node = next(iter(nodes), "")
-        self._since_ns = {key: since_ns for key, since_ns in self._since_ns.items() if key[1] in nodes}
+            self._node = nodes[0] if nodes else ""
+        self._since_ns = {(fault, node): at_ns for (fault, node), at_ns in self._since_ns.items() if node in nodes}
 
     def _choose(self, node: str) -> None:
         self._node = node
@@ -190,15 +203,17 @@ class DemoPanel(QWidget):
         if key not in self._since_ns:
             self._send([fault.command(node)], lambda: self._since_ns.update({key: self._view.end_ns}))
             return
+
         commands: list[Command]
         if fault.end is not None:
             commands = [{**fault.end, fault.key: node}]
         else:
             # Only the whole network can be healed, so the other faults begin again.
-            known = {fault.id: fault for fault in FAULTS}
-            others = [other for other in self._since_ns if other != key]
             commands = [{"fault": "heal"}]
-            commands += [known[name].command(at) for name, at in others if known[name].begin["fault"] != "stop"]
+            faults_by_id = {fault.id: fault for fault in FAULTS}
+            for other_id, other_node in self._since_ns:
+                if (other_id, other_node) != key and other_id != "stop":
+                    commands.append(faults_by_id[other_id].command(other_node))
         self._send(commands, lambda: self._since_ns.pop(key, None))
 
     def _heal_all(self) -> None:
@@ -217,25 +232,26 @@ class DemoPanel(QWidget):
         self._send([{"fault": fault, "node": self._node}])
 
     def _send(
-        self, commands: Sequence[Command], done: Callable[[], object] = lambda: None, *, is_strict: bool = True
+        self, commands: Sequence[Command], on_success: Callable[[], object] = lambda: None, *, is_strict: bool = True
     ) -> None:
         if self._view.demo is not None:
-            self._tasks.start(self._send_all(self._view.demo, commands, done, is_strict=is_strict))
+            self._tasks.start(self._send_all(self._view.demo, commands, on_success, is_strict=is_strict))
 
     async def _send_all(
-        self, demo: DemoAccess, commands: Sequence[Command], done: Callable[[], object], *, is_strict: bool
+        self, demo: DemoAccess, commands: Sequence[Command], on_success: Callable[[], object], *, is_strict: bool
     ) -> None:
         message = ""
         for number, command in enumerate(commands):
             try:
                 await demo.fault(command)
             except DemoError as error:
-                if is_strict or not number:
+                if is_strict or number == 0:
                     message = str(error)
                     break
+
         if demo is self._view.demo:
             if not message:
-                done()
+                on_success()
             show_text(self.error, message)
             self.refresh()
 
@@ -251,22 +267,27 @@ class DemoPanel(QWidget):
         self._node_grid.setContentsMargins(1, 1, 1, 1)
         self._node_grid.setSpacing(0)
         self._grid.setSpacing(GAP)
+
         for fault in FAULTS:
             self._add(fault.id, fault.name, partial(self._toggle, fault), fault.tip)
+
         self._add_heading(self._node_heading)
         self._add("transfer", "Transfer leadership here", partial(self._send_to_node, "transfer"))
-        self._add("snapshot", "Snapshot", partial(self._send_to_node, "snapshot"), "Take a snapshot now", half=1)
+        self._add("snapshot", "Snapshot", partial(self._send_to_node, "snapshot"), "Take a snapshot now", half="left")
         self._add(
-            "remove", "Remove", partial(self._send_to_node, "remove"), "Remove this node from the cluster", half=2
+            "remove", "Remove", partial(self._send_to_node, "remove"), "Remove this node from the cluster", half="right"
         )
+
         self._add_heading(make_label("Cluster", kind="heading"))
-        self._add("heal", "Heal all", self._heal_all, "End all faults, and start stopped nodes", half=1)
-        self._add("add", "Add node", partial(self._send, [{"fault": "add"}]), half=2)
+        self._add("heal", "Heal all", self._heal_all, "End all faults, and start stopped nodes", half="left")
+        self._add("add", "Add node", partial(self._send, [{"fault": "add"}]), half="right")
         self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock")
+
         self._add_heading(make_note("Other clients can connect to it:"))
         self._grid.addWidget(self.address, self._grid.rowCount(), 0, 1, _COLUMNS)
-        self._add("address", "Copy address", partial(self._copy, "url"), half=1)
-        self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half=2)
+        self._add("address", "Copy address", partial(self._copy, "url"), half="left")
+        self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half="right")
+
         buttons = scroll_area(body)
         # Below all buttons, so that none of them moves when it appears.
         self.error.setContentsMargins(MARGIN, 8, MARGIN, 12)
@@ -277,14 +298,29 @@ class DemoPanel(QWidget):
         self._grid.setRowMinimumHeight(row, 10)
         self._grid.addWidget(heading, row + 1, 0, 1, _COLUMNS)
 
-    def _add(self, key: str, text: str, run: Callable[[], None], tip: str = "", *, half: int = 0) -> None:
+    def _add(
+        self,
+        key: str,
+        text: str,
+        run: Callable[[], None],
+        tip: str = "",
+        *,
+        half: Literal["left", "right"] | None = None,
+    ) -> None:
         """Add a button: in the left half of a row, in the right half, or in a whole row."""
-        button = self.buttons[key] = FaultButton(run)
+        button = FaultButton(run)
         button.show_state(text)
         button.setToolTip(tip)
-        row = self._grid.rowCount() - (half == 2)
-        width = _COLUMNS // 2 if half else _COLUMNS
-        self._grid.addWidget(button, row, width if half == 2 else 0, 1, width)
+        self.buttons[key] = button
+
+        new_row = self._grid.rowCount()
+        middle = _COLUMNS // 2
+        if half == "left":
+            self._grid.addWidget(button, new_row, 0, 1, middle)
+        elif half == "right":
+            self._grid.addWidget(button, new_row - 1, middle, 1, middle)
+        else:
+            self._grid.addWidget(button, new_row, 0, 1, _COLUMNS)
 
 
 class FaultButton(QPushButton):

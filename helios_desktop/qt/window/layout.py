@@ -19,7 +19,7 @@ MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
 AXIS: Final = 24
-"""The time axis, and the space between lanes and graphs."""
+"""The height of the time axis, with the space between lanes and graphs."""
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560
@@ -129,19 +129,18 @@ def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
 
 
 def _by_line(part: QWidget) -> list[QWidget]:
-    stops = [
-        widget
-        for widget in (part, *part.findChildren(QWidget))
-        if _takes_tab(widget) and widget.window() is part.window()
-    ]
-    places = sorted(((widget.mapTo(part, QPoint(0, 0)), widget) for widget in stops), key=lambda placed: placed[0].y())
-    lines: list[tuple[int, int, QWidget]] = []
+    widgets = filter(_takes_tab, (part, *part.findChildren(QWidget)))
+    corners = {widget: widget.mapTo(part, QPoint(0, 0)) for widget in widgets if widget.window() is part.window()}
+    stops = sorted(corners, key=lambda stop: corners[stop].y())
+
+    # A widget begins a new line if it is more than half a line of text below the top of the last one.
+    line_tops: dict[QWidget, int] = {}
     top = 0
-    for at, stop in places:
-        if not lines or at.y() > top + stop.fontMetrics().height() / 2:
-            top = at.y()
-        lines.append((top, at.x(), stop))
-    return [stop for _top, _x, stop in sorted(lines, key=lambda placed: placed[:2])]
+    for stop in stops:
+        if not line_tops or corners[stop].y() > top + stop.fontMetrics().height() / 2:
+            top = corners[stop].y()
+        line_tops[stop] = top
+    return sorted(stops, key=lambda stop: (line_tops[stop], corners[stop].x()))
 
 
 def _takes_tab(widget: QWidget) -> bool:

@@ -89,11 +89,13 @@ class MainWindow(QMainWindow):
         self._alerts: Sequence[ClusterAlert] = ()
         self._closed = asyncio.Event()
         self._tasks = Tasks()
+
         self.pacer = Pacer(self, self._can_wait)
         self.appearance = Appearance(app, host.settings, theme)
         theme = self.appearance.theme
         self.view = ViewContext(theme, self.appearance.times, settings)
         self.view.setParent(self)  # so that its connections to functions end with the window
+
         self._start_controller = StartController(
             host,
             self.view,
@@ -107,6 +109,7 @@ class MainWindow(QMainWindow):
         self.panels = Panels(self.view, settings, self._tasks)
         self.pages = QStackedWidget()
         self._central = QWidget()
+
         self._connect_controller = ConnectController(
             host,
             self.view.navigator,
@@ -140,6 +143,7 @@ class MainWindow(QMainWindow):
             sources=self._sources(),
         )
         self.commands = self.command_controller.commands
+
         self._build()
         apply_style_sheet(self, theme)
         self._connect_signals()
@@ -162,7 +166,8 @@ class MainWindow(QMainWindow):
 
     def _count_alerts(self) -> None:
         cluster = self.view.navigator.cluster
-        unseen = self.clusters.unseen = Counter(alert.opened for alert in self._alerts if alert.is_new)
+        unseen = Counter(alert.opened for alert in self._alerts if alert.is_new)
+        self.clusters.unseen = unseen
         self.panels.timeline.header.show_new_incidents(0 if cluster is None else unseen[cluster])
         self.panels.header.alerts_elsewhere = sum(
             alert.is_open for alert in self._alerts if alert.opened is not cluster
@@ -187,6 +192,7 @@ class MainWindow(QMainWindow):
         navigator.show(opened)
         if number is None or opened.monitor is None:
             return
+
         navigator.go_live()
         event = opened.monitor.log.get(number)
         if event is not None and isinstance(event.body, Incident):
@@ -211,6 +217,13 @@ class MainWindow(QMainWindow):
         except LinkError as error:
             self.show_error(str(error))
 
+    def bring_to_front(self) -> None:
+        """Show the window, and bring it to the front."""
+        if self.isMinimized():
+            self.showNormal()
+        self.raise_()
+        self.activateWindow()
+
     @property
     def is_closed(self) -> bool:
         """Whether the user has closed the window."""
@@ -229,24 +242,33 @@ class MainWindow(QMainWindow):
         await self.view.navigator.shut_down()
         self._start_controller.close()
 
+    # Following what is shown
+
     def _follow_source(self) -> None:
         self._subscriptions.close()
         if (monitor := self.view.live) is not None:
             self._subscriptions.callback(monitor.listen(self.pacer.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
+
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
         if not (self.panels.charts.hasFocus() or self.panels.timeline.rows.hasFocus()):
             self._central.setFocus()
         self.settings_controller.show_mistakes()
 
     def _follow_navigator(self) -> None:
-        page: QWidget = self.start_page if self.view.is_covered else self.panels
+        page: QWidget
         if isinstance(self.view.navigator.shown, shown.OnAllClusters):
             page = self.all_clusters
+        elif self.view.is_covered:
+            page = self.start_page
+        else:
+            page = self.panels
+
         self.pages.setCurrentWidget(page)
         self.panels.header.setVisible(page is self.panels)
         if page is self.start_page:
             self.start_page.take_focus()
+
         self._count_alerts()
         self._enable_actions()
         self.pacer.refresh()
@@ -256,8 +278,8 @@ class MainWindow(QMainWindow):
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""
-        is_list = RowKind.PERIODIC in self.panels.timeline.query.listed_kinds
-        return self.view.is_calm and not (self.view.is_covered or is_list)
+        lists_periodic = RowKind.PERIODIC in self.panels.timeline.query.listed_kinds
+        return self.view.is_calm and not (self.view.is_covered or lists_periodic)
 
     def _show_title(self) -> None:
         self.setWindowTitle(window_title(self.view.source, sum(alert.is_open for alert in self._alerts)))
@@ -283,27 +305,27 @@ class MainWindow(QMainWindow):
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Enter presses the button with the focus, and Escape goes back, if nothing else used the key."""
-        focused = QApplication.focusWidget()
-        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, QAbstractButton):
-            focused.click()
-        elif event.key() != Qt.Key.Key_Escape:
-            super().keyPressEvent(event)
-        else:
+        focus_widget = QApplication.focusWidget()
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focus_widget, QAbstractButton):
+            focus_widget.click()
+        elif event.key() == Qt.Key.Key_Escape:
             self.view.navigator.go_back()
+        else:
+            super().keyPressEvent(event)
 
     def focusNextPrevChild(self, next: bool) -> bool:
         """Move the focus in reading order."""
         stops = tab_stops(self.parts)
-        focused = QApplication.focusWidget()
         if not stops:
             return False
-        if focused in stops:
-            at = stops.index(focused) + (1 if next else -1)
-        elif next:
-            at = 0
+
+        focus_widget = QApplication.focusWidget()
+        if focus_widget in stops:
+            step = 1 if next else -1
+            target = stops[(stops.index(focus_widget) + step) % len(stops)]
         else:
-            at = -1
-        stops[at % len(stops)].setFocus(Qt.FocusReason.TabFocusReason if next else Qt.FocusReason.BacktabFocusReason)
+            target = stops[0] if next else stops[-1]
+        target.setFocus(Qt.FocusReason.TabFocusReason if next else Qt.FocusReason.BacktabFocusReason)
         return True
 
     @property
@@ -323,12 +345,24 @@ class MainWindow(QMainWindow):
             event.acceptProposedAction()
             self.playback_controller.open(*paths)
 
+    def _open_menu(self) -> None:
+        """Open the menu of all clusters below the name of the one that is shown."""
+        button = self.panels.header.cluster
+        if not button.isVisible():
+            button = self.all_clusters.cluster
+        menu = self.clusters.menu(self, self.commands, self.view.theme)
+        menu.popup(button.mapToGlobal(button.rect().bottomLeft()))
+
+    # Settings and saved clusters
+
     def _list_saved_clusters(self) -> None:
         try:
             saved_clusters = self._host.saved_clusters.list()
             problem = ""
         except SavedClusterError as error:
-            saved_clusters, problem = (), str(error)
+            saved_clusters = ()
+            problem = str(error)
+
         self.start_page.show_saved_clusters(saved_clusters, problem)
         self.clusters.saved = saved_clusters
         self.command_controller.menus.show_saved_clusters(saved_clusters)
@@ -352,6 +386,7 @@ class MainWindow(QMainWindow):
         self.pages.addWidget(self.start_page)
         self.pages.addWidget(self.panels)
         self.pages.addWidget(self.all_clusters)
+
         central = self._central
         central.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
         central.setAccessibleName("Overview")
@@ -364,13 +399,15 @@ class MainWindow(QMainWindow):
         self.appearance.failed.connect(self.show_error)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
+
         navigator = self.view.navigator
-        header = self.panels.header
         self.view.source_changed.connect(self._follow_source)
         navigator.changed.connect(self._follow_navigator)
         navigator.moved.connect(self._enable_actions)
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
+
+        header = self.panels.header
         self.commands.explain(header.search, "palette.open")
         header.search.clicked.connect(self.command_controller.palette.open)
         for row in (header, self.panels.banner):
@@ -380,6 +417,7 @@ class MainWindow(QMainWindow):
         self.panels.banner.gateways_changed.connect(self._connect_controller.change_gateways)
         header.cluster.clicked.connect(self._open_menu)
         self.commands.explain(self.panels.timeline.header.search, "timeline.find")
+
         for part in (self.start_page, self.all_clusters):
             part.search.clicked.connect(self.command_controller.palette.open)
             self.commands.explain(part.search, "palette.open")
@@ -388,12 +426,14 @@ class MainWindow(QMainWindow):
         self.all_clusters.chosen.connect(navigator.show)
         self.all_clusters.chosen.connect(navigator.go_live)  # its card showed the present
         self.start_page.back.clicked.connect(navigator.go_back)
+
         self.panels.timeline.header.unseen_button.clicked.connect(self._mark_incidents_seen)
         self.panels.timeline.header.chips.changed.connect(self._chips_changed)
         self._start_controller.connect_signals(
             self._connect_controller, self.playback_controller, self.settings_controller
         )
         self.panels.add_actions(self.commands)
+
         self.panels.add_to_pacer(self.pacer)
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
@@ -439,18 +479,3 @@ class MainWindow(QMainWindow):
             self.panels.graph_actions.palette_entries,
             self.panels.demo.palette_entries,
         )
-
-    def bring_to_front(self) -> None:
-        """Show the window, and bring it to the front."""
-        if self.isMinimized():
-            self.showNormal()
-        self.raise_()
-        self.activateWindow()
-
-    def _open_menu(self) -> None:
-        """Open the menu of all clusters below the name of the one that is shown."""
-        button = self.panels.header.cluster
-        if not button.isVisible():
-            button = self.all_clusters.cluster
-        menu = self.clusters.menu(self, self.commands, self.view.theme)
-        menu.popup(button.mapToGlobal(button.rect().bottomLeft()))

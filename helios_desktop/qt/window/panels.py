@@ -68,6 +68,8 @@ class Panels(QWidget):
         super().__init__()
         self._view = view
         self._settings = settings
+        self._peak = Peak()
+
         self.header = Header(view)
         self.banner = Banner(view)
         self.nodes = NodeCards(view)
@@ -76,18 +78,20 @@ class Panels(QWidget):
         self.why = IncidentDetails(view, tasks, partial(offered_graphs, self.charts))
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(view, tasks, lambda: self.charts.range.chosen_length_s)
-        self._peak = Peak()
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)
         self.demo = DemoPanel(view, tasks)
         self.faults = ToolButton("Other faults…", kind="filled")
+
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view.navigator, settings, self._main)
         self.splitter = _splitter()
-        self._graphs_pane, self._lists_pane = QWidget(), QWidget()
+        self._graphs_pane = QWidget()
+        self._lists_pane = QWidget()
         self._is_wide: bool | None = None
+
         self._build()
         self._connect_signals()
         self._incidents = IncidentController(view, self.side, self.charts)
@@ -109,11 +113,14 @@ class Panels(QWidget):
         totals = self.timeline.totals
         if replay is None:
             return
+
         if not charts.is_loading and charts.range.is_whole:
             self._peak = peak_of(charts.selection.default_latency(charts.data))
-        length_ns = replay.last_ns - replay.first_ns
-        summary = None if totals is None else summarize(totals, self.timeline.page, self._peak, length_ns)
-        self.header.summary = summary and summary._replace(text=self._view.names.shorten(summary.text))
+        if totals is None:
+            self.header.summary = None
+        else:
+            summary = summarize(totals, self.timeline.page, self._peak, length_ns=replay.last_ns - replay.first_ns)
+            self.header.summary = summary._replace(text=self._view.names.shorten(summary.text))
         self.header.refresh()
 
     def seek(self, number: int) -> None:
@@ -148,18 +155,23 @@ class Panels(QWidget):
         if not view.is_present:
             view.navigator.go_back()  # the button is about the present
             return
+
         connections = connection_summary(view.state, view.now_ns)
         worst = None if connections.level is Health.HEALTHY else connections.worst
-        unread = [observer.not_understood for observer in view.state.observers.values() if observer.not_understood]
-        if unread and worst is None:
-            last = max(unread, key=lambda known: known.at_ns)
+        messages = [observer.not_understood for observer in view.state.observers.values() if observer.not_understood]
+        if messages and worst is None:
+            last = max(messages, key=lambda message: message.at_ns)
             title = "The last message that was not understood"
             at_ns = last.observation.received_ns
             row = Row(key=title, at_ns=at_ns, kind=RowKind.OTHER, type="message", subject=title, rest=last.value)
             view.navigator.open_message(row, last.observation)
             return
-        node = (worst and worst.node) or view.health.leader or next(iter(view.state.nodes), None)
-        view.navigator.open_node(node)
+
+        if worst is not None and worst.node:
+            view.navigator.open_node(worst.node)
+        else:
+            first_node = next(iter(view.state.nodes), None)
+            view.navigator.open_node(view.health.leader or first_node)
 
     def show_why(self) -> None:
         """Open the explanation of the health in the side panel."""
@@ -169,6 +181,8 @@ class Panels(QWidget):
         """Close the files that the timeline and the graphs read. Call it when the window shuts down."""
         self.timeline.close_files()
         self.charts.close_files()
+
+    # Layout
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the height."""
@@ -187,9 +201,14 @@ class Panels(QWidget):
         if is_wide is self._is_wide:
             return
         self._is_wide = is_wide
-        self.splitter.setOrientation(Qt.Orientation.Horizontal if is_wide else Qt.Orientation.Vertical)
-        self.splitter.insertWidget(0, self._lists_pane if is_wide else self._graphs_pane)
-        self._lists.setDirection(QBoxLayout.Direction.TopToBottom if is_wide else QBoxLayout.Direction.LeftToRight)
+        if is_wide:
+            self.splitter.setOrientation(Qt.Orientation.Horizontal)
+            self.splitter.insertWidget(0, self._lists_pane)
+            self._lists.setDirection(QBoxLayout.Direction.TopToBottom)
+        else:
+            self.splitter.setOrientation(Qt.Orientation.Vertical)
+            self.splitter.insertWidget(0, self._graphs_pane)
+            self._lists.setDirection(QBoxLayout.Direction.LeftToRight)
 
     def reset_layout(self) -> None:
         """Forget where the user has dragged the splitters."""
@@ -214,24 +233,32 @@ class Panels(QWidget):
         self._arrange(is_wide=is_wide)
         self._place_graph_list()
         self.graph_list.pane.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
+
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
-        is_chosen = 0 < share < 1 and self._view.has_graphs
-        lanes = self.charts.lanes_px
-        wanted = len(self.charts.shown.wanted)
+        was_dragged = 0 < share < 1 and self._view.has_graphs
+        lanes_px = self.charts.lanes_px
+        graph_count = len(self.charts.shown.wanted)
         height = self.splitter.height() - self.splitter.handle(1).sizeHint().height()
+
         if is_wide:
-            graphs = fit_graphs(height - lanes, wanted)
-            right = round(self.splitter.width() * (share if is_chosen else 2 / 3))
-            self.splitter.setSizes([self.splitter.width() - right, right])
+            graph_heights = fit_graphs(height - lanes_px, graph_count)
+            right_px = round(self.splitter.width() * (share if was_dragged else 2 / 3))
+            self.splitter.setSizes([self.splitter.width() - right_px, right_px])
         else:
             # A notice takes its room from the last rows of the timeline, so that it moves nothing.
-            whole = height + self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
-            graphs = share_height(whole - lanes, wanted, measures)
-            top = max(round(share * whole), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
-            most = height - _MIN_PANE_PX
-            graphs = fit_graphs(min(top, most) - lanes, wanted) if is_chosen or top > most else graphs
-            self.splitter.setSizes([top, height - top])
-        self.charts.set_heights(*graphs)
+            notice_px = self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
+            full_height = height + notice_px
+            graph_heights = share_height(full_height - lanes_px, graph_count, measures)
+            if was_dragged:
+                top_px = max(round(share * full_height), lanes_px + graphs_px(0, 0))
+            else:
+                top_px = lanes_px + graphs_px(*graph_heights)
+
+            max_top_px = height - _MIN_PANE_PX
+            if was_dragged or top_px > max_top_px:
+                graph_heights = fit_graphs(min(top_px, max_top_px) - lanes_px, graph_count)
+            self.splitter.setSizes([top_px, height - top_px])
+        self.charts.set_heights(*graph_heights)
 
     def _place_graph_list(self) -> None:
         """Show the further graphs as a list if there is room and the server has metrics, otherwise as a menu."""
@@ -239,7 +266,9 @@ class Panels(QWidget):
         selection = self.charts.selection
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
-        list_px = graph_list_width(width) if (self._is_wide or self.side.isHidden()) and has_metrics else 0
+        has_room = self._is_wide or self.side.isHidden()
+        list_px = graph_list_width(width) if has_room and has_metrics else 0
+
         self.graph_list.pane.setVisible(list_px > 0)
         self.timeline.header.more_graphs.setVisible(not list_px and self._view.has_graphs)
         self.graph_list.pane.setMinimumWidth(0 if self._is_wide else list_px)
@@ -251,9 +280,11 @@ class Panels(QWidget):
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         """Share the room again when the side panel appears or disappears, or the height for it changes."""
-        is_resized = isinstance(event, QResizeEvent) and event.size().height() != event.oldSize().height()
-        is_toggled = event.type() in (QEvent.Type.ShowToParent, QEvent.Type.HideToParent)
-        if is_resized if watched is self.splitter else is_toggled:
+        if watched is self.splitter:
+            has_changed = isinstance(event, QResizeEvent) and event.size().height() != event.oldSize().height()
+        else:
+            has_changed = event.type() in (QEvent.Type.ShowToParent, QEvent.Type.HideToParent)
+        if has_changed:
             self._share_height()
         return False
 
@@ -262,18 +293,22 @@ class Panels(QWidget):
         self.header.summary = None
         self.timeline.header.clear()
 
+    # Construction
+
     def _build(self) -> None:
         self.side.add("why", self.why)
         self.side.add("node", self.node)
         self.side.add("inspector", self.inspector)
         self.side.add("demo", self.demo)
         self.header.add_demo_buttons(self.faults, self.demo.leader)
+
         self._graphs_pane.setLayout(vbox(self.charts, None, margins=(MARGIN, 0, MARGIN, 0)))
         rows = _splitter()
         rows.addWidget(self.timeline)
         rows.addWidget(self.warnings)
         self._lists = hbox(rows, self.graph_list.pane, gap=0, grows=rows)
         self._lists_pane.setLayout(self._lists)
+
         for pane in (self._graphs_pane, self._lists_pane):
             pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter
             self.splitter.addWidget(pane)
@@ -285,26 +320,30 @@ class Panels(QWidget):
         view = self._view
         for part in (self.header, self.banner, self.nodes):
             view.time_changed.connect(part.refresh)
+        view.leaving_cluster.connect(self._leave_cluster)
+        view.source_changed.connect(self.timeline.show_source)
+
         self.side.installEventFilter(self)
         self.splitter.installEventFilter(self)
         self.splitter.splitterMoved.connect(self._keep_split)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
-        view.leaving_cluster.connect(self._leave_cluster)
-        view.source_changed.connect(self.timeline.show_source)
+
         self.why.graph_chosen.connect(partial(toggle_in_view, self.charts))
         self.charts.shown.changed.connect(self.why.redraw)
         self.faults.clicked.connect(lambda: view.navigator.toggle_page("demo"))
         self.header.why.clicked.connect(self.show_why)
         self.header.live.clicked.connect(self._show_connection)
+
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
-        for changed in (
+        for signal in (
             view.navigator.moved,
             self.charts.range.length_changed,
             self.charts.updated,
             view.appearance_changed,
         ):
-            changed.connect(lambda: range_menu.show_range(view.times, view.present_ns))
+            signal.connect(lambda: range_menu.show_range(view.times, view.present_ns))
         range_menu.show_range(view.times, view.present_ns)
+
         self.charts.heights_changed.connect(self._share_height)
         self.charts.labels.sample_opened.connect(self._open_sample)
         self.timeline.page_changed.connect(
@@ -313,6 +352,7 @@ class Panels(QWidget):
         self.timeline.page_changed.connect(self._summarize)
         self.charts.updated.connect(self._place_graph_list)
         self.charts.updated.connect(self._summarize)
+
         self.inspector.event_activated.connect(self.seek)
         self.inspector.message_found.connect(self._scroll_to_message)
         self.timeline.rows.pointed.connect(self.charts.point)

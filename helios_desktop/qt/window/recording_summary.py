@@ -60,30 +60,44 @@ def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: 
         RowKind.ERRORS: "error",
         RowKind.MEMBERSHIP: "membership change",
     }
-    counted = [count_text(counts[kind], noun) for kind, noun in nouns.items() if counts.get(kind)]
-    totals = names_text(counted) if counted else ""
-    text, lasted, cause = _worst(page.incidents)
-    notable = [*doubts(page.periods), peak.text if peak.is_spike else "", totals]
-    text = text or next(filter(None, notable), "No incident was recorded")
-    rest = [f"{fact}." for fact in dict.fromkeys((cause, totals, *notable, peak.text)) if fact and fact != text]
-    return Headline(text, f"{lasted}in a recording of {age_text(length_ns)}", " ".join([*rest, _HINT]))
+    count_texts = [count_text(counts[kind], noun) for kind, noun in nouns.items() if counts.get(kind)]
+    totals = names_text(count_texts) if count_texts else ""
+    notable_facts = [*doubts(page.periods), peak.text if peak.is_spike else "", totals]
+    worst = _worst(page.incidents)
+    text = worst.headline or next(filter(None, notable_facts), "No incident was recorded")
+
+    facts = dict.fromkeys((worst.title, totals, *notable_facts, peak.text))
+    sentences = [f"{fact}." for fact in facts if fact not in ("", text)]
+    return Headline(
+        text, f"{worst.outage_length}in a recording of {age_text(length_ns)}", " ".join([*sentences, _HINT])
+    )
 
 
-def _worst(incidents: Sequence[Incident]) -> tuple[str, str, str]:
-    """Return a headline, the length of the outages, and the worst incident; "" for what is missing."""
-    worst = max(incidents, key=lambda known: (known.severity, known.active_ns - known.since_ns), default=None)
+class _WorstIncident(NamedTuple):
+    headline: str = ""
+    outage_length: str = ""
+    title: str = ""
+
+
+def _worst(incidents: Sequence[Incident]) -> _WorstIncident:
+    """Return a headline, the length of all outages, and the title of the worst incident; "" for what is missing."""
+    worst = max(
+        incidents, key=lambda incident: (incident.severity, incident.active_ns - incident.since_ns), default=None
+    )
     outages = [outage for incident in incidents for outage in incident.outages if outage.is_harmful]
     if worst is None or (worst.severity < Severity.WARNING and not outages):
-        return "", "", ""
+        return _WorstIncident()
+
     title = as_sentence(worst.title.past, *worst.nodes).removesuffix(".")
     total_ns = sum(outage.shortest_ns for outage in outages)
     if total_ns < NOTICEABLE_S * NS or (worst.severity is Severity.CRITICAL and not worst.outages):
-        return title, "", title
+        return _WorstIncident(headline=title, title=title)
+
     times = "once" if len(outages) == 1 else count_text(len(outages), "time")
     # The sum is only as certain as its most doubtful part.
     doubtful = max(outages, key=lambda outage: list(Certainty).index(outage.certainty))
-    return (
-        f"{capitalized(doubtful.past_effect, *doubtful.observed)} {times}",
-        f"for at least {duration_text(total_ns)}, ",
-        title,
+    return _WorstIncident(
+        headline=f"{capitalized(doubtful.past_effect, *doubtful.observed)} {times}",
+        outage_length=f"for at least {duration_text(total_ns)}, ",
+        title=title,
     )
