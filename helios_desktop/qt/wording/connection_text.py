@@ -1,5 +1,6 @@
 """How connections and the recording are described, and which connection problem is shown."""
 
+import math
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -82,6 +83,7 @@ def connection_summary(state: ClusterState, now_ns: EpochNs) -> ConnectionText:
     observers = active_observers(state)
     if not observers:
         return ConnectionText(Health.UNKNOWN, "Disconnected" if state.observers else "Connecting")
+
     worst = max(observers, key=lambda observer: connection_rank(observer, now_ns))
     live = sum(connection_rank(observer, now_ns) == 0 for observer in observers)
     level, text = phase_text(worst, now_ns)
@@ -91,13 +93,15 @@ def connection_summary(state: ClusterState, now_ns: EpochNs) -> ConnectionText:
 def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
     """Return the connections, without the closed ones to nodes that are no longer members, or to former addresses."""
     is_offline = all(observer.connection.phase is Phase.CLOSED for observer in state.observers.values())
-    return tuple(
-        observer
-        for observer in state.observers.values()
-        if observer.connection.phase is not Phase.CLOSED
-        or observer.node in state.members
-        or (observer.node is None and (is_offline or not observer.capabilities.lists_servers))
-    )
+
+    def is_active(observer: ObserverState) -> bool:
+        if observer.connection.phase is not Phase.CLOSED:
+            return True
+        if observer.node is None:
+            return is_offline or not observer.capabilities.lists_servers
+        return observer.node in state.members
+
+    return tuple(filter(is_active, state.observers.values()))
 
 
 def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
@@ -163,19 +167,19 @@ def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
         observer: The state of the connection to one server.
         now_ns: The shown time.
     """
-    last_report_ns = (
-        observer.connection.opened_ns
-        if observer.freshness.last_status_ns is None
-        else observer.freshness.last_status_ns
-    )
-    has_no_status = is_reported_down(observer) or not observer.traffic.topics[Topic.STATUS].requested
+    subscription = observer.traffic.topics[Topic.STATUS]
+    if now_ns - subscription.resumed_ns <= observer.stale_after_ns:
+        return False
+    if observer.freshness.is_silent:
+        return True
+
+    last_report_ns = observer.freshness.last_status_ns
+    has_no_status = is_reported_down(observer) or not subscription.requested
     if has_no_status and observer.traffic.last_ns is not None and observer.connection.phase is Phase.LIVE:
         last_report_ns = observer.traffic.last_ns
-    if now_ns - observer.traffic.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
-        return False
-    return observer.freshness.is_silent or (
-        last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns
-    )
+    elif last_report_ns is None:
+        last_report_ns = observer.connection.opened_ns
+    return last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns
 
 
 def awaits_first_status(observer: ObserverState) -> bool:
@@ -259,11 +263,16 @@ def _polling_text(observer: ObserverState, now_ns: int) -> str:
 
 
 def _backoff_text(observer: ObserverState, now_ns: int) -> str:
-    if observer.connection.retry_at_ns is None:
-        return f"Reconnecting (attempt {observer.connection.attempt + 1})"
+    connection = observer.connection
+    if connection.retry_at_ns is None:
+        return f"Reconnecting (attempt {connection.attempt + 1})"
+    return f"Reconnecting in {_wait_text(connection.retry_at_ns - now_ns)} (attempt {connection.attempt + 1})"
+
+
+def _wait_text(wait_ns: int) -> str:
     # Round up, so that "0 s" is not shown before the attempt begins.
-    wait_s = max(0, -(-(observer.connection.retry_at_ns - now_ns) // NS))
-    return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.connection.attempt + 1})"
+    wait_s = max(0, math.ceil(wait_ns / NS))
+    return age_text(wait_s * NS)
 
 
 def _rejected_text(cause: Cause) -> str:
@@ -358,8 +367,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
         connection = self.observer.connection
         if connection.phase is not Phase.BACKOFF or connection.retry_at_ns is None:
             return ""
-        wait_s = max(0, -(-(connection.retry_at_ns - now_ns) // NS))
-        return f"Attempt {connection.attempt + 1} in {age_text(wait_s * NS)}"
+        return f"Attempt {connection.attempt + 1} in {_wait_text(connection.retry_at_ns - now_ns)}"
 
 
 class ProblemTracker:
@@ -369,8 +377,8 @@ class ProblemTracker:
     """
 
     def __init__(self) -> None:
-        self._known: dict[str, Failure] = {}
-        self._shown = ""
+        self._failures: dict[str, Failure] = {}
+        self._last_worst = ""
 
     def update(self, observers: Iterable[ObserverState], now_ns: EpochNs) -> ConnectionProblem | None:
         """Remember the current failures, and return the worst problem; None if no connection has a problem.
@@ -381,63 +389,73 @@ class ProblemTracker:
             observers: All connections of one cluster. Connections that are left out are forgotten.
             now_ns: The time at which the connections are judged.
         """
-        named = {observer.name: observer for observer in observers}
-        self._known = {
-            name: why
-            for name, observer in named.items()
-            if (why := self._failure_of(observer, now_ns)).cause is not Cause.NONE
-        }
-        if not self._known:
-            self._shown = ""
+        by_name = {observer.name: observer for observer in observers}
+        failures = {name: self._failure_of(observer, now_ns) for name, observer in by_name.items()}
+        self._failures = {name: failure for name, failure in failures.items() if failure.cause is not Cause.NONE}
+        if not self._failures:
+            self._last_worst = ""
             return None
-        first = max(self._known, key=lambda name: (connection_rank(named[name], now_ns), name == self._shown))
-        self._shown = first
-        failure = self._known[first]
-        is_shared = len(self._known) == len(named) and len({why.cause for why in self._known.values()}) == 1
-        return ConnectionProblem(named[first], failure.cause, failure.detail, is_shared, failure.diagnosis)
+
+        worst = max(self._failures, key=lambda name: (connection_rank(by_name[name], now_ns), name == self._last_worst))
+        self._last_worst = worst
+        failure = failures[worst]
+        is_shared = all(other.cause is failure.cause for other in failures.values())
+        return ConnectionProblem(by_name[worst], failure.cause, failure.detail, is_shared, failure.diagnosis)
 
     def _failure_of(self, observer: ObserverState, now_ns: int) -> Failure:
         cause = cause_of(observer, now_ns)
         if cause is Cause.NONE and is_connecting(observer) and observer.connection.attempt:
-            return self._known.get(observer.name, Failure(Cause.NONE))
+            return self._failures.get(observer.name, Failure(Cause.NONE))
         if cause is not observer.connection.cause:
             return Failure(cause)
+
         # While the connection works in part, the detail is only in "Copy details".
-        return Failure(
-            cause,
-            "" if observer.connection.phase is Phase.POLLING else observer.connection.detail,
-            diagnosis=observer.connection.diagnosis,
-        )
+        detail = "" if observer.connection.phase is Phase.POLLING else observer.connection.detail
+        return Failure(cause, detail, diagnosis=observer.connection.diagnosis)
 
 
 def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
-    """Return the level that colours a cluster. Being blind is trouble, and seeing only a part that works is not."""
-    if health.level is not Health.UNKNOWN or health.is_partial:
-        return Health.HEALTHY if health.is_partial else health.level
-    watched = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
-    is_on = off_since_ns(state, Topic.STATUS) is None
-    if is_on and health is state.health and unresolved_alarm(state) is not None:
+    """Return the level that colours a cluster.
+
+    Unknown health is a problem if all connections fail, but not if the monitor sees only a part, which works.
+    """
+    if health.is_partial:
+        return Health.HEALTHY
+    if health.level is not Health.UNKNOWN:
+        return health.level
+
+    is_status_on = off_since_ns(state, Topic.STATUS) is None
+    if is_status_on and health is state.health and unresolved_alarm(state) is not None:
         return Health.CRITICAL
-    failing = (
-        observer.connection.lost_ns
-        or observer.has_error_for_status(state.now_ns)
-        or (is_on and observer.freshness.is_silent)
-        for observer in watched
-    )
-    return Health.DEGRADED if watched and all(failing) else Health.UNKNOWN
+
+    def is_failing(observer: ObserverState) -> bool:
+        if observer.connection.lost_ns or observer.has_error_for_status(state.now_ns):
+            return True
+        return is_status_on and observer.freshness.is_silent
+
+    observers = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
+    return Health.DEGRADED if observers and all(map(is_failing, observers)) else Health.UNKNOWN
 
 
 def warning_text(state: ClusterState, now_ns: int) -> str:
     """Return a sentence about a large rise in latency while it lasts, and one about a server's latest error; or ""."""
     observers = state.observers.values()
     rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
-    lost = {node for node, member in state.health.members.items() if member.is_lost}  # their cards have the error
-    errors = [
-        (error.at_ns, f"{observer_title(observer)} reported an error: {error.value.removesuffix('.')}.")
-        for observer in observers
-        if (error := observer.error) is not None and observer.node not in lost
-        # If it took the place of a status, the next status begins a new steady period.
-        if observer.has_error_for_status(now_ns)
-        or error.at_ns > max(now_ns - 60 * NS, observer.freshness.steady_ns or 0)
-    ]
-    return " ".join([*(f"{rise.summary('')}." for rise in rises[:1]), *(text for _at_ns, text in sorted(errors)[-1:])])
+    sentences = [f"{rises[0].summary('')}."] if rises else []
+
+    lost_nodes = {node for node, member in state.health.members.items() if member.is_lost}  # their cards have the error
+    errors = []
+    for observer in observers:
+        error = observer.error
+        if error is None or observer.node in lost_nodes:
+            continue
+        # If the error took the place of a status, the next status begins a new steady period.
+        is_recent = error.at_ns > max(now_ns - 60 * NS, observer.freshness.steady_ns or 0)
+        if is_recent or observer.has_error_for_status(now_ns):
+            text = f"{observer_title(observer)} reported an error: {error.value.removesuffix('.')}."
+            errors.append((error.at_ns, text))
+
+    if errors:
+        _at_ns, latest_text = max(errors)
+        sentences.append(latest_text)
+    return " ".join(sentences)
