@@ -29,9 +29,10 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
     """Return the `shown_level` of an open cluster, and a one-line status for the user, such as "Connecting…"."""
     source = opened.monitor
     if source is None:
-        return Health.DEGRADED if opened.message else Health.UNKNOWN, opened.message or (
-            "Starting…" if opened.is_running_past else "Connecting…"
-        )
+        if opened.message:
+            return Health.DEGRADED, opened.message
+        return Health.UNKNOWN, "Starting…" if opened.is_running_past else "Connecting…"
+
     health = assess(source.state, source.now_ns())
     level = shown_level(source.state, health)
     is_blind = health.level is Health.UNKNOWN and level in (Health.DEGRADED, Health.CRITICAL)
@@ -92,6 +93,7 @@ class ClusterMenu:
         menu = QMenu(parent)
         menu.setToolTipsVisible(True)
         menu.aboutToHide.connect(menu.deleteLater)
+
         colours = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
         for opened in self._host.opened:
             level, headline = state_of(opened)
@@ -106,12 +108,14 @@ class ClusterMenu:
                 action.setFont(font)
         menu.addAction(commands["clusters.all"])
         menu.addSeparator()
-        known = {opened.config.saved_id for opened in self._host.opened}
-        closed = [saved_cluster for saved_cluster in self.saved if saved_cluster.id not in known]
-        for saved_cluster in closed[:_MAX_SAVED]:
+
+        open_ids = {opened.config.saved_id for opened in self._host.opened}
+        closed_clusters = [saved_cluster for saved_cluster in self.saved if saved_cluster.id not in open_ids]
+        for saved_cluster in closed_clusters[:_MAX_SAVED]:
             text = f"{saved_cluster.name}\t{gateways_text(saved_cluster)}".replace("&", "&&")
             menu.addAction(text, partial(self._connect_controller.open_saved, saved_cluster))
         menu.addAction(commands["clusters.manage"])
         menu.addSeparator()
+
         menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
         return menu

@@ -36,6 +36,7 @@ from helios_protocol.timestamps import EpochNs
 
 _RECENT: Final = "recordings/recent"
 _MAX_RECENT: Final = 8
+_END_OF_TIME_NS: Final = 2**62
 _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
 
 
@@ -87,14 +88,15 @@ def read_last_state(journal: Path) -> LastKnownState | None:
         return None
     try:
         with opened(journal) as reader:
-            runs, span, last = reader.runs(), reader.span_ns(), reader.seq_at(2**62)
+            runs = reader.runs()
+            span = reader.span_ns()
             if not runs or span is None:
                 return None
-            state = state_at(reader, runs[-1], last)
+
+            state = state_at(reader, runs[-1], reader.seq_at(_END_OF_TIME_NS))
             # Use the time of the last report: after the connections were closed, the health is unknown.
-            seen_ns = (
-                max((observer.report.reported_ns for observer in state.observers.values()), default=0) or state.now_ns
-            )
+            reported_ns = max((observer.report.reported_ns for observer in state.observers.values()), default=0)
+            seen_ns = reported_ns or state.now_ns
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
             return LastKnownState(
                 level=health.level,
@@ -128,10 +130,10 @@ def read_histories(folder: Path) -> list[RecentRecording]:
 def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
     """Return the recordings that were used recently, the latest first."""
     try:
-        known = msgspec.json.decode(str(settings.value(_RECENT, "[]")), type=list[tuple[str, int]])
+        entries = msgspec.json.decode(str(settings.value(_RECENT, "[]")), type=list[tuple[str, int]])
     except msgspec.DecodeError:
         return ()
-    return tuple(RecentRecording(Path(path), used_ns) for path, used_ns in known)
+    return tuple(RecentRecording(Path(path), used_ns) for path, used_ns in entries)
 
 
 def add_recording(settings: QSettings, path: Path, used_ns: EpochNs) -> None:
@@ -140,8 +142,9 @@ def add_recording(settings: QSettings, path: Path, used_ns: EpochNs) -> None:
     `used_ns` is when the file was opened or saved.
     """
     others = [recording for recording in recent_recordings(settings) if recording.path != path]
-    kept = [(str(path), used_ns), *((str(recording.path), recording.used_ns) for recording in others)][:_MAX_RECENT]
-    settings.setValue(_RECENT, msgspec.json.encode(kept).decode())
+    recordings = [RecentRecording(path, used_ns), *others]
+    entries = [(str(recording.path), recording.used_ns) for recording in recordings[:_MAX_RECENT]]
+    settings.setValue(_RECENT, msgspec.json.encode(entries).decode())
 
 
 def read_recording(recent: RecentRecording) -> RecentRecording | None:
@@ -180,28 +183,38 @@ class SavedClusterRow(RowButton):
         self._view = view
         self.saved_cluster = saved_cluster
         self._is_first = is_first
+
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.manage = ToolButton("Manage", opens=True)
         """Opens the same menu as a right click."""
         self.manage.setAccessibleName(f"Manage {saved_cluster.name or gateways_text(saved_cluster)}")
         self.manage.clicked.connect(lambda: self.customContextMenuRequested.emit(self.manage.geometry().bottomLeft()))
+
         place = gateways_text(saved_cluster)
         count = len(saved_cluster.addresses)
         if count > 1:
             place = f"{plural(count, 'server')}, {place}"
         self._place = place
         self._symbol = ""
-        self._state = self._opened = ("", "")
-        self._mark, self._name, self._badge = Symbol(), Text("", SEMIBOLD), Badge()
-        self._texts = address, state, age, last, length = [Text("dim") for _text in range(5)]
+        # Each of these two columns has an upper and a lower line.
+        self._state_lines = ("", "")
+        self._history_lines = ("", "")
+
+        self._mark = Symbol()
+        self._name = Text("", SEMIBOLD)
+        self._badge = Badge()
+        self._texts = [Text("dim") for _text in range(5)]
         self._button = ToolButton("Connect")
         self._button.clicked.connect(self.click)
+
+        address, state, age, last_opened, length = self._texts
         row = hbox(margins=(OUTDENT, 10, OUTDENT, 10))
         row.addLayout(vbox(hbox(self._name, self._badge, None), address, gap=4), 3)
         row.addLayout(hbox(self._mark, vbox(state, age)), 2)
-        row.addLayout(vbox(last, length), 2)
+        row.addLayout(vbox(last_opened, length), 2)
         row.addLayout(hbox(self.manage, self._button))
         self.setLayout(row)
+
         view.appearance_changed.connect(self._update)
         if isinstance(app := QApplication.instance(), QApplication):
             app.focusChanged.connect(self._update)
@@ -218,53 +231,52 @@ class SavedClusterRow(RowButton):
             is_unreadable: The cluster has a history, but it cannot be read.
         """
         if is_unreadable:
-            symbol = "warning"
-            state = ("Unknown", "")
-            self._opened = ("History cannot be read", "See below")
+            self._symbol = "warning"
+            self._state_lines = ("Unknown", "")
+            self._history_lines = ("History cannot be read", "See below")
         elif last_state is None:
-            symbol = "question"
-            state = ("Unknown", "never reached")
-            self._opened = "Not opened yet", "Nothing recorded"
+            self._symbol = "question"
+            self._state_lines = ("Unknown", "never reached")
+            self._history_lines = "Not opened yet", "Nothing recorded"
         else:
-            symbol = _SYMBOLS.get(last_state.level, "warning")
+            self._symbol = _SYMBOLS.get(last_state.level, "warning")
             headline = "Was healthy" if last_state.level is Health.HEALTHY else last_state.headline
-            state = headline, f"{age_text(now_ns - last_state.seen_ns)} ago"
+            self._state_lines = headline, f"{age_text(now_ns - last_state.seen_ns)} ago"
             length = age_text(last_state.seen_ns - last_state.first_ns)
             opened = f"Opened {day_text(last_state.opened_ns, now_ns, self._view.times)}"
-            self._opened = opened, f"{length} of history, {size_text(last_state.size_bytes)}"
-        self._symbol = symbol
-        self._state = state
+            self._history_lines = opened, f"{length} of history, {size_text(last_state.size_bytes)}"
         self._update()
 
     def _update(self) -> None:
         """Fill the labels, and set the whole row as the text for screen readers."""
         saved_cluster = self.saved_cluster
-        words = (saved_cluster.name, saved_cluster.environment, self._place, *self._state, *self._opened)
-        self.setAccessibleName(", ".join(word for word in words if word))
+        environment = saved_cluster.environment
+        lines = (self._place, *self._state_lines, *self._history_lines)
+        self.setAccessibleName(", ".join(filter(None, (saved_cluster.name, environment, *lines))))
+
         theme = self._view.theme
         measures = measures_for(self.window().width())
         is_selected = self.is_selected
-        muted = theme.text_secondary
-        word = saved_cluster.environment
         show_kind(self, "selected" if is_selected else "")
         self._name.display(saved_cluster.name or gateways_text(saved_cluster), measures.title)
         if saved_cluster.colour:
-            self._badge.show_text(word, *environment_colours(saved_cluster.colour))
+            self._badge.show_text(environment, *environment_colours(saved_cluster.colour))
         else:
-            self._badge.show_text(word, theme.mark if is_production(word) else None, theme.text)
-        self._mark.display(self._symbol, muted)
-        for label, line in zip(self._texts, words[2:], strict=True):
+            self._badge.show_text(environment, theme.mark if is_production(environment) else None, theme.text)
+        self._mark.display(self._symbol, theme.text_secondary)
+        for label, line in zip(self._texts, lines, strict=True):
             label.display(line, measures.body)
         show_kind(self._button, "primary" if is_selected else "filled")
 
     @property
     def is_selected(self) -> bool:
         """Whether Enter connects to this cluster."""
+        if self.hasFocus() or self._button.hasFocus():
+            return True
+
         parent = self.parentWidget()
-        others = [] if parent is None else parent.findChildren(QAbstractButton)
-        return (
-            self.hasFocus() or self._button.hasFocus() or (self._is_first and not any(row.hasFocus() for row in others))
-        )
+        buttons = [] if parent is None else parent.findChildren(QAbstractButton)
+        return self._is_first and not any(button.hasFocus() for button in buttons)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Delete removes the cluster. Enter on `manage` is left to the window, which presses that button."""
@@ -294,19 +306,25 @@ class RecordingRow(RowButton):
         self._view = view
         self.recording = recording
         self._used = day_text(recording.used_ns, now_ns, view.times)
-        # The file name of the recording history says nothing to the user.
-        is_own = recording.path.suffix == SUFFIX
-        self._name = recording.cluster if is_own else recording.path.name
-        self._about = _short_error(recording) or ", ".join(
-            filter(None, ("History" if is_own else recording.cluster, _period(recording, view.times)))
-        )
+
+        if recording.path.suffix == SUFFIX:
+            # The file name of the recording history says nothing to the user.
+            self._name = recording.cluster
+            origin = "History"
+        else:
+            self._name = recording.path.name
+            origin = recording.cluster
+        period = _period(recording, view.times)
+        self._about = _short_error(recording) or ", ".join(filter(None, (origin, period)))
         self.setAccessibleName(f"{self._name}, {self._about}")
         self.setToolTip(plain_tip(recording.error or str(recording.path)))
+
         self._mark = Symbol()
         self._texts = (Text("dim"), Text("", MEDIUM), Text("dim"), Text("dim"))
         used, name, about, size = self._texts
         used.setFixedWidth(scaled(112))
         self.setLayout(hbox(used, self._mark, name, about, size, margins=(OUTDENT, 5, OUTDENT, 5), grows=about))
+
         view.appearance_changed.connect(self._update)
         self._update()
 
@@ -337,9 +355,10 @@ def _short_error(recording: RecentRecording) -> str:
 
 
 def _period(recording: RecentRecording, times: TimeStyle) -> str:
-    if recording.first_ns is None or recording.last_ns is None:
-        return ""
     first_ns = recording.first_ns
     last_ns = recording.last_ns
-    last = minute_text(last_ns, times, with_day=date_text(first_ns, times) != date_text(last_ns, times))
-    return f"{minute_text(first_ns, times, with_day=True)} to {last}"
+    if first_ns is None or last_ns is None:
+        return ""
+
+    spans_days = date_text(first_ns, times) != date_text(last_ns, times)
+    return f"{minute_text(first_ns, times, with_day=True)} to {minute_text(last_ns, times, with_day=spans_days)}"
