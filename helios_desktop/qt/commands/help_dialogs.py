@@ -42,6 +42,7 @@ class DocsDialog(QDialog):
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         paths = [path for pattern in _PAGES for path in sorted(_docs_folder().glob(pattern))]
         self._urls = [QUrl.fromLocalFile(path) for path in paths]
+
         self.pages = QListWidget()
         self.text = _Page(openExternalLinks=True)
         self.pages.setWordWrap(True)
@@ -50,9 +51,11 @@ class DocsDialog(QDialog):
         self.text.setAccessibleName("Page")
         self.text.setProperty("kind", "docs")
         self.pages.addItems([_title(path) for path in paths])
+
         row = QHBoxLayout(self)
         row.addWidget(self.pages, 1)
         row.addWidget(self.text, 3)
+
         self.pages.currentRowChanged.connect(self._show_page)
         self.text.sourceChanged.connect(self._select_page)
         self.text.ensurePolished()
@@ -74,7 +77,7 @@ class _Page(QTextBrowser):
         resource = super().loadResource(kind, name)
         if kind != QTextDocument.ResourceType.ImageResource or resource is None:
             return resource
-        # Qt does not fit a picture to the page.
+        # WORKAROUND(PySide6 6.12): Qt does not fit a picture to the page. Remove it when Qt does that for Markdown.
         return QImage.fromData(resource).scaledToWidth(_PICTURE_PX, Qt.TransformationMode.SmoothTransformation)
 
 

@@ -38,6 +38,8 @@ from helios_desktop.qt.widgets.painting import (
 
 _MAX_ROWS: Final = 14
 _PAGE: Final = 10
+_FIRST_ENTRY_ROW: Final = 1
+"""Above the first entry is the name of its group."""
 _MAX_RECENT: Final = 30
 _STAYS_OPEN: Final = frozenset({Qt.FocusReason.ActiveWindowFocusReason, Qt.FocusReason.PopupFocusReason})
 
@@ -72,18 +74,20 @@ class PaletteModel(QAbstractListModel):
         """Show the entries that match the query."""
         self.beginResetModel()
         self.words = tuple(normalize(query).split())
-        groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
-        found = self._titles.find(query, self._recent)
+        matches = self._titles.find(query, self._recent)
         # The sort is stable, so both parts keep their ranking.
-        found.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
-        for match in found:
+        matches.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
+
+        groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
+        for match in matches:
             entry = self._entries[match.title_index]
             groups.setdefault(entry.group, []).append((entry, match.letters))
+
         self._rows = []
         self._letters = {}
-        for name, matches in groups.items():
+        for name, group in groups.items():
             self._rows.append(name)
-            for entry, letters in matches:
+            for entry, letters in group:
                 self._letters[len(self._rows)] = letters
                 self._rows.append(entry)
         self.endResetModel()
@@ -95,7 +99,9 @@ class PaletteModel(QAbstractListModel):
 
     def entry(self, row: int) -> PaletteEntry | None:
         """The entry of a row; None for the name of a group, and if there is no such row."""
-        content = self._rows[row] if 0 <= row < len(self._rows) else ""
+        if not 0 <= row < len(self._rows):
+            return None
+        content = self._rows[row]
         return content if isinstance(content, PaletteEntry) else None
 
     def letters(self, row: int) -> frozenset[int]:
@@ -147,49 +153,46 @@ class PaletteDelegate(QStyledItemDelegate):
         room = QRectF(option.rect)
         middle = room.center().y()
         if entry is None:
-            draw_text(
-                painter=painter,
-                x=room.left() + 20,
-                middle=middle + 2,
-                text=str(index.data()),
-                colour=theme.text_secondary,
-            )
+            draw_text(painter, room.left() + 20, middle + 2, str(index.data()), colour=theme.text_secondary)
             return
+
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
             draw_background(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
+
         muted = theme.text_secondary if is_current else theme.text_tertiary
-        hint = "" if entry.disabled_reason else entry.keys or ("Enter" if is_current else "")
+        if entry.disabled_reason:
+            hint = ""
+        elif is_current:
+            hint = entry.keys or "Enter"
+        else:
+            hint = entry.keys
         hint_left = room.right() - 20 - measure_text(hint)
-        draw_text(painter=painter, x=hint_left, middle=middle, text=hint, colour=muted)
+        draw_text(painter, hint_left, middle, hint, colour=muted)
         right = hint_left - 12
+
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
         draw_symbol(painter, symbol, QPointF(room.left() + 28, middle), colour)
+
         text_colour = muted if entry.disabled_reason else theme.text
+        title_letters = self._model.letters(index.row())
         left = room.left() + 44
-        left = _draw_marked(painter, left, middle, entry.title, self._model.letters(index.row()), text_colour, right)
+        left = _draw_marked(painter, left, middle, entry.title, bold=title_letters, colour=text_colour, right=right)
         if entry.label:
             left = draw_environment(painter, QPointF(left + 8, middle), entry.label, theme)
+
+        words = self._model.words
         detail = entry.disabled_reason or entry.detail
-        found = _beginnings(detail, self._model.words)
-        in_title = bool(self._model.letters(index.row()))
-        if not (found or in_title or entry.disabled_reason) and _beginnings(entry.synonyms, self._model.words):
+        detail_letters = _beginnings(detail, words)
+        if not (title_letters or detail_letters or entry.disabled_reason) and _beginnings(entry.synonyms, words):
             detail = f"also: {entry.synonyms}"
-            found = _beginnings(detail, self._model.words)
-        _draw_marked(
-            painter=painter,
-            left=left + 8,
-            middle=middle,
-            text=detail,
-            bold=found,
-            text_colour=theme.text_secondary,
-            right=right,
-        )
+            detail_letters = _beginnings(detail, words)
+        _draw_marked(painter, left + 8, middle, detail, bold=detail_letters, colour=theme.text_secondary, right=right)
 
 
 def _draw_marked(
-    painter: QPainter, left: float, middle: float, text: str, bold: frozenset[int], text_colour: QColor, right: float
+    painter: QPainter, left: float, middle: float, text: str, bold: frozenset[int], colour: QColor, right: float
 ) -> float:
     """Write a line with some bold letters until `right`. Return where it ends."""
     begin = 0
@@ -198,20 +201,19 @@ def _draw_marked(
             if left >= right:
                 return left
             weight = SEMIBOLD if begin in bold else SEMIBOLD.Normal
-            left = draw_text(painter, left, middle, text[begin:end], text_colour, weight=weight, width=right - left)
+            left = draw_text(painter, left, middle, text[begin:end], colour, weight=weight, width=right - left)
             begin = end
     return left
 
 
 def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
     """Return the positions of the letters where a word of the text begins with one that was typed."""
-    folded = normalize(text)
-    return frozenset(
-        at
-        for word in words
-        for match in re.finditer(WORD_START + re.escape(word), folded)
-        for at in range(*match.span())
-    )
+    normalized_text = normalize(text)
+    positions: set[int] = set()
+    for word in words:
+        for match in re.finditer(WORD_START + re.escape(word), normalized_text):
+            positions.update(range(match.start(), match.end()))
+    return frozenset(positions)
 
 
 class Palette(QFrame):
@@ -233,6 +235,7 @@ class Palette(QFrame):
         self._sources = sources
         self._recent = tuple(recent)
         self._previous_focus: QWidget | None = None
+
         self.box = QFrame(self)
         self.field = QLineEdit()
         self.count = make_label(kind="dim")
@@ -240,6 +243,7 @@ class Palette(QFrame):
         self.list = QListView()
         self._delegate = PaletteDelegate(self.model, theme)
         self._symbol = make_label()
+
         self._build()
         self.set_theme(theme)
         self.hide()
@@ -255,10 +259,12 @@ class Palette(QFrame):
         if self.isVisible():
             self._leave()
             return
+
         self._previous_focus = QApplication.focusWidget()
         self.field.clear()
         self.model.show([entry for source in self._sources for entry in source()], self._recent)
-        self._select(1)
+        self._select(_FIRST_ENTRY_ROW)
+
         self._window.installEventFilter(self)
         self.show()
         self.raise_()
@@ -269,16 +275,18 @@ class Palette(QFrame):
         entry = self.model.entry(index.row())
         if entry is None or entry.disabled_reason:
             return
-        self._recent = (entry.id, *(name for name in self._recent if name != entry.id))[:_MAX_RECENT]
+
+        other_ids = [entry_id for entry_id in self._recent if entry_id != entry.id]
+        self._recent = (entry.id, *other_ids)[:_MAX_RECENT]
         self.used.emit(self._recent)
         self._leave()
         entry.run()
 
     def _leave(self) -> None:
         """Return the focus to the window, which closes the palette."""
-        before = self._previous_focus
-        if before is not None and isValid(before) and before.isVisible():
-            before.setFocus(Qt.FocusReason.OtherFocusReason)
+        widget = self._previous_focus
+        if widget is not None and isValid(widget) and widget.isVisible():
+            widget.setFocus(Qt.FocusReason.OtherFocusReason)
         self._close()
 
     def _close(self) -> None:
@@ -289,7 +297,7 @@ class Palette(QFrame):
 
     def _search(self, query: str) -> None:
         self.model.search(query)
-        self._select(1)
+        self._select(_FIRST_ENTRY_ROW)
 
     def _select(self, row: int, step: int = 1) -> None:
         """Select this row, or the next one in the direction of `step` that is an entry."""
@@ -298,14 +306,18 @@ class Palette(QFrame):
         while 0 <= row < count and self.model.entry(row) is None:
             row += step
         if row < 0:
-            row = 1  # above the first entry is the name of its group
+            row = _FIRST_ENTRY_ROW
+
         index = self.model.index(row, 0)
         self.list.setCurrentIndex(index)
-        if row == 1:
+        if row == _FIRST_ENTRY_ROW:
             self.list.scrollToTop()
+
         show_text(self.count, plural(self.model.count, "result") if self.model.count else "No results")
         self.field.setAccessibleDescription(str(index.data(Qt.ItemDataRole.AccessibleTextRole) or self.count.text()))
         self._place()
+
+    # Input
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Handle the keys that the field does not use."""
@@ -315,11 +327,11 @@ class Palette(QFrame):
             case Qt.Key.Key_Down:
                 self._select(0 if row == last else row + 1)
             case Qt.Key.Key_Up:
-                self._select(last if row <= 1 else row - 1, -1)
+                self._select(last if row <= _FIRST_ENTRY_ROW else row - 1, step=-1)
             case Qt.Key.Key_PageDown:
                 self._select(row + _PAGE)
             case Qt.Key.Key_PageUp:
-                self._select(row - _PAGE, -1)
+                self._select(row - _PAGE, step=-1)
             case Qt.Key.Key_Return | Qt.Key.Key_Enter:
                 self.run(self.list.currentIndex())
             case Qt.Key.Key_Escape:
@@ -349,6 +361,8 @@ class Palette(QFrame):
             self._place()
         return False
 
+    # Layout
+
     def _place(self) -> None:
         self.setGeometry(self._window.rect())
         rows = min(self.model.rowCount(), _MAX_ROWS)
@@ -359,10 +373,12 @@ class Palette(QFrame):
         self.setProperty("kind", "scrim")
         self.box.setProperty("kind", "dialog")
         self.setAccessibleName("Command palette")
+
         self.field.setProperty("kind", "bare")
         self.field.setPlaceholderText("Find an action, a node, a cluster, a bookmark…")
         self.field.setAccessibleName("Find anything")
         self.field.textChanged.connect(self._search)
+
         self.list.setProperty("kind", "bare")
         self.list.setModel(self.model)
         self.list.setItemDelegate(self._delegate)
@@ -371,10 +387,12 @@ class Palette(QFrame):
         self.list.setVerticalScrollMode(QListView.ScrollMode.ScrollPerPixel)
         self.list.setAccessibleName("Results")
         self.list.clicked.connect(self.run)
+
         head = QFrame()
         head.setProperty("kind", "header")
         head.setLayout(hbox(self._symbol, self.field, self.count, margins=(20, PAD, 20, PAD), grows=self.field))
         head.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Fixed)
+
         self.list.setMinimumHeight(1)
         self.box.setLayout(vbox(head, self.list, gap=4, margins=(1, 1, 1, 1)))
         self.box.setMaximumWidth(scaled(MEDIUM))

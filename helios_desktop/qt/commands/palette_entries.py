@@ -5,6 +5,7 @@ import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
+from operator import itemgetter
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.incidents.rows import incident_row
@@ -28,7 +29,7 @@ _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
 _MAX_INCIDENTS: Final = 50
 _NODE_SYNONYMS: Final = "peers members uptime snapshots"
-"""What the details of a node show."""
+"""A node is also found by these words for what its details show."""
 PALETTE: Final = "palette.open"
 """The id of the action that opens the palette."""
 
@@ -61,9 +62,10 @@ class Titles:
             recent: Maps the index of a title to how recently it was used, 0 for the latest. It only breaks ties.
         """
         recent = recent or {}
-        typed = normalize(query[:_MAX_LETTERS]).strip()
-        patterns = [(_beginning(word), _letters_in_order(word)) for word in typed.split()]
-        ranked = []
+        text = normalize(query[:_MAX_LETTERS]).strip()
+        patterns = [(_beginning(word), _letters_in_order(word)) for word in text.split()]
+
+        ranking = []
         for index, (title, keywords) in enumerate(self._titles):
             distance = 0
             letters: set[int] = set()
@@ -79,9 +81,11 @@ class Titles:
                     break
                 letters.update(match.start(group) for group in range(1, match.re.groups + 1))
             else:
-                rank = (title != typed, not title.startswith(typed), distance, recent.get(index, len(self._titles)))
-                ranked.append((rank, index, frozenset(letters)))
-        return [Match(index, letters) for _rank, index, letters in sorted(ranked, key=lambda found: found[:2])]
+                rank = (title != text, not title.startswith(text), distance, recent.get(index, len(self._titles)))
+                ranking.append((rank, Match(index, frozenset(letters))))
+
+        ranking.sort(key=itemgetter(0))
+        return [title_match for _rank, title_match in ranking]
 
 
 def normalize(text: str) -> str:
