@@ -48,7 +48,8 @@ class OpenFile:
         self._close_reader()
 
     def _close_reader(self) -> None:
-        reader, self._reader = self._reader, None
+        reader = self._reader
+        self._reader = None
         if reader is not None:
             with suppress(sqlite3.Error):
                 reader.close()

@@ -44,12 +44,12 @@ class FileWatch(QObject):
 
     def _watch_paths(self) -> None:
         """Watch all paths again: Qt stops watching a file that was replaced, and a link leads to another folder."""
-        paths = {place for path in self._paths for place in (path.parent, path.resolve().parent, path)}
-        known = {*self._watcher.files(), *self._watcher.directories()}
-        # Before Python 3.14 `Path.exists` raises PermissionError.
-        missing = [str(place) for place in paths if str(place) not in known and os.access(place, os.F_OK)]
-        if missing:
-            self._watcher.addPaths(missing)
+        paths = {str(place) for path in self._paths for place in (path.parent, path.resolve().parent, path)}
+        paths -= {*self._watcher.files(), *self._watcher.directories()}
+        # WORKAROUND(Python 3.13): `Path.exists` can raise PermissionError. Remove it when Python 3.14 is required.
+        new_paths = [path for path in paths if os.access(path, os.F_OK)]
+        if new_paths:
+            self._watcher.addPaths(new_paths)
 
 
 class LiveSettings(QObject):

@@ -49,14 +49,15 @@ class Pacer(QObject):
         self._is_calm = True
         self._panels: list[tuple[QWidget, Callable[[], None]]] = []
         self._is_requested = False
-        self._deferred = 0
-        self._since = QElapsedTimer()
-        self._since.start()
-        self._due_ms = inf  # by `_since`
-        self._frame = QTimer(self, singleShot=True, timerType=Qt.TimerType.PreciseTimer)
-        self._frame.timeout.connect(self.refresh)
-        self._age = QTimer(self, timerType=Qt.TimerType.PreciseTimer)
-        self._age.timeout.connect(self.refresh)
+        self._deferred_count = 0
+
+        self._since_refresh = QElapsedTimer()
+        self._since_refresh.start()
+        self._due_ms = inf  # when the next refresh is due, counted from the last one
+        self._frame_timer = QTimer(self, singleShot=True, timerType=Qt.TimerType.PreciseTimer)
+        self._frame_timer.timeout.connect(self.refresh)
+        self._age_timer = QTimer(self, timerType=Qt.TimerType.PreciseTimer)
+        self._age_timer.timeout.connect(self.refresh)
         window.installEventFilter(self)
 
     def add(self, panel: QWidget, refresh: Callable[[], None]) -> None:
@@ -68,10 +69,14 @@ class Pacer(QObject):
 
     def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         """Request a refresh if the observation needs one. Pass this method to `listen` of a cluster."""
-        if self._is_requested or (observation.kind is Kind.TICK and not events):
+        if self._is_requested:
+            return
+        if observation.kind is Kind.TICK and not events:
             return  # after a tick, only the ages are new
-        if self._is_calm and self._deferred < MAX_DEFERRED and all(event.type in PERIODIC_TYPES for event in events):
-            self._deferred += 1
+
+        can_defer = self._is_calm and self._deferred_count < MAX_DEFERRED
+        if can_defer and all(event.type in PERIODIC_TYPES for event in events):
+            self._deferred_count += 1
         else:
             self.request_refresh()
 
@@ -81,25 +86,28 @@ class Pacer(QObject):
             return
         self._is_requested = True
         if self._is_visible():
-            passed_ms = self._since.elapsed()
+            passed_ms = self._since_refresh.elapsed()
             wait_ms = COALESCE_MS if passed_ms > QUIET_MS else max(0, FRAME_MS - passed_ms)
-            self._frame.start(wait_ms)
+            self._frame_timer.start(wait_ms)
             self._due_ms = min(self._due_ms, passed_ms + wait_ms)
 
     def refresh(self) -> None:
         """Call the callback of each visible panel now. No panel is refreshed if the window is hidden or minimised."""
-        self._frame.stop()
+        self._frame_timer.stop()
         self._is_requested = False
-        late_ms = self._since.restart() - self._due_ms
+        self._deferred_count = 0
+
+        late_ms = self._since_refresh.restart() - self._due_ms
         if late_ms > STALL_MS:
             _log.warning("slow frame: the window did not respond for %d ms", late_ms)
         self._due_ms = inf
-        self._deferred = 0
         if not self._is_visible():
             return
+
         self._is_calm = self._can_wait()
         self._due_ms = CALM_MS if self._is_calm else AGE_MS
-        self._age.start(self._due_ms)
+        self._age_timer.start(self._due_ms)
+
         for panel, refresh in self._panels:
             if not panel.isVisible():
                 continue
@@ -112,21 +120,21 @@ class Pacer(QObject):
     def stop(self) -> None:
         """Stop refreshing, and remove all panels."""
         self._window.removeEventFilter(self)
-        self._frame.stop()
-        self._age.stop()
+        self._frame_timer.stop()
+        self._age_timer.stop()
         self._panels.clear()
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
         """Update the panels when the window becomes visible, and stop while it is hidden."""
         if event.type() in {QEvent.Type.Show, QEvent.Type.Hide, QEvent.Type.WindowStateChange}:
             if self._is_visible():
-                self._age.start(AGE_MS)
+                self._age_timer.start(AGE_MS)
                 self._is_calm = False
                 self._is_requested = True
-                self._frame.start(0)
+                self._frame_timer.start(0)
             else:
-                self._age.stop()
-                self._frame.stop()
+                self._age_timer.stop()
+                self._frame_timer.stop()
                 self._is_calm = True
                 self._is_requested = False
                 self._due_ms = inf

@@ -79,17 +79,24 @@ class ViewContext(QObject):
         self.settings = settings
         self.theme = theme
         self.times = times
+
         self.navigator = Navigator()
         self.navigator.setParent(self)
         self.navigator.changed.connect(self._follow)
         self.navigator.time_selected.connect(self.time_changed)
         self.navigator.arrived.connect(self.time_changed)
+
         self.description: IncidentDescription | None = None
         self.periods: Sequence[Row] | None = None
         self.elections: Sequence[Row] = ()
-        self._without_periods = LOADING
-        self._past: tuple[object, Hindsight] | None = None
-        self._present = _EMPTY_STATE, _EMPTY_STATE
+        self._no_periods_reason = LOADING
+
+        # The caches of `past` and `state`, each with the input from which it was computed
+        self._past: Hindsight | None = None
+        self._past_input: object = None
+        self._present = _EMPTY_STATE
+        self._present_input = _EMPTY_STATE
+
         self._zone = reload_time_zone()
         zone_timer = QTimer(self)
         zone_timer.timeout.connect(self._follow_zone)
@@ -106,10 +113,12 @@ class ViewContext(QObject):
         if old is not None and not is_same_cluster(old, new):
             self.periods = None
             self.elections = ()
-            self._without_periods = LOADING
+            self._no_periods_reason = LOADING
             self.leaving_cluster.emit()
         if old is not new:
             self.source_changed.emit()
+
+    # What is shown
 
     @property
     def source(self) -> ClusterSource | None:
@@ -124,7 +133,8 @@ class ViewContext(QObject):
     @property
     def replay(self) -> Replay | None:
         """The shown recording; None for a cluster."""
-        return source if isinstance(source := self.navigator.source, Replay) else None
+        source = self.navigator.source
+        return source if isinstance(source, Replay) else None
 
     @property
     def warnings(self) -> Sequence[LogWarning]:
@@ -186,8 +196,12 @@ class ViewContext(QObject):
             description: Describes the incident that the user has opened, or else the incident in the headline. None if
                 no incident is shown.
         """
-        before, self.description = self.description, description
-        if (description and description.incident.key) != (before and before.incident.key):
+        before = self.description
+        self.description = description
+
+        old_key = None if before is None else before.incident.key
+        new_key = None if description is None else description.incident.key
+        if new_key != old_key:
             self.incident_changed.emit()
         if description != before:
             self.description_changed.emit()
@@ -196,14 +210,17 @@ class ViewContext(QObject):
         """Set `periods`, which can change what is known about the selected time. None if they cannot be read."""
         before = self.past
         self.periods = periods
-        self._without_periods = UNREADABLE
+        self._no_periods_reason = UNREADABLE
         if self.past != before:
             self.time_changed.emit()
+
+    # State, time and health
 
     @property
     def latest(self) -> ClusterState:
         """The state at present, or at the end of a recording, whatever time is selected. Empty without a source."""
-        return _EMPTY_STATE if (source := self.source) is None else source.state
+        source = self.source
+        return _EMPTY_STATE if source is None else source.state
 
     @property
     def end_ns(self) -> EpochNs:
@@ -222,7 +239,7 @@ class ViewContext(QObject):
         if selected.state is None:
             return selected.problem
         if self.periods is None:
-            return self._without_periods
+            return self._no_periods_reason
         return ""
 
     @property
@@ -234,9 +251,12 @@ class ViewContext(QObject):
     def state(self) -> ClusterState:
         """The state at the shown time. While it is `missing`, this has the members, but nothing about them."""
         if (selected := self.navigator.selected) is None:
-            if self._present[0] is not self.latest:  # or the cards would have only some of the statuses until a tick
-                self._present = self.latest, with_latest_figures(self.latest)
-            return self._present[1]
+            if self._present_input is not self.latest:
+                # Without the latest figures, the cards would have only some of the statuses until a tick.
+                self._present = with_latest_figures(self.latest)
+                self._present_input = self.latest
+            return self._present
+
         # Before the first status, the cards would otherwise vanish, and move all below them.
         if selected.state is None or self.missing or not selected.state.nodes:
             return _without_reports(self.latest, selected.at_ns)
@@ -249,10 +269,11 @@ class ViewContext(QObject):
             return None
         if self.missing:
             return Hindsight(ClusterHealth(headline=self.missing, detail=""))
-        if self._past is None or self._past[0] != (selected, self.periods):
-            past = hindsight(self.state, selected.at_ns, self.periods or (), self.latest)
-            self._past = (selected, self.periods), past
-        return self._past[1]
+
+        if self._past_input != (selected, self.periods):
+            self._past = hindsight(self.state, selected.at_ns, self.periods or (), self.latest)
+            self._past_input = (selected, self.periods)
+        return self._past
 
     @property
     def names(self) -> ShortNames:
@@ -267,7 +288,9 @@ class ViewContext(QObject):
     @property
     def now_ns(self) -> EpochNs:
         """The time for which `state` is drawn; 0 without a source."""
-        return self.navigator.selected_ns or (0 if self.source is None else self.source.now_ns())
+        if selected_ns := self.navigator.selected_ns:
+            return selected_ns
+        return 0 if self.source is None else self.source.now_ns()
 
     @property
     def present_ns(self) -> EpochNs:
@@ -277,7 +300,8 @@ class ViewContext(QObject):
     @property
     def health(self) -> ClusterHealth:
         """The health of the cluster at `now_ns`."""
-        return self.latest_health if (past := self.past) is None else past.health
+        past = self.past
+        return self.latest_health if past is None else past.health
 
     @property
     def latest_health(self) -> ClusterHealth:
@@ -300,5 +324,7 @@ class ViewContext(QObject):
 
 
 def _without_reports(state: ClusterState, at_ns: int) -> ClusterState:
-    observers = {name: replace(known, report=MemberReport(node=known.node)) for name, known in state.observers.items()}
+    observers = {
+        name: replace(observer, report=MemberReport(node=observer.node)) for name, observer in state.observers.items()
+    }
     return ClusterState(at_ns, observers, state.members, {node: NodeState(node) for node in state.nodes})

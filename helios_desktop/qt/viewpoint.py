@@ -162,8 +162,8 @@ def bounded(range_s: SpanS, limits_s: SpanS) -> SpanS:
         range_s: Start and end, in seconds since the epoch.
         limits_s: The earliest start and the latest end.
     """
-    (start_s, end_s) = range_s
-    (first_s, last_s) = limits_s
+    start_s, end_s = range_s
+    first_s, last_s = limits_s
     length_s = max(MIN_RANGE_S, min(end_s - start_s, last_s - first_s))
     centred_s = start_s + (end_s - start_s - length_s) / 2
     start_s = max(first_s, min(centred_s, last_s - length_s))

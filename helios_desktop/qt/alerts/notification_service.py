@@ -85,7 +85,8 @@ class NotificationService:
 
         Only docks with Unity's launcher interface, such as Ubuntu's and KDE's, show the badge.
         """
-        # `setBadgeNumber` fails: Qt uses the program's name in an object path, in which D-Bus allows no hyphen.
+        # WORKAROUND(PySide6 6.12): `setBadgeNumber` fails, because Qt uses the program's name in an object path, in
+        # which D-Bus allows no hyphen. Remove it when Qt escapes the name.
         path = "/com/canonical/unity/launcherentry/1"
         update = {"count": Variant("x", count), "count-visible": Variant("b", count > 0)}
         body = [f"application://{self._program}.desktop", update]
@@ -95,7 +96,8 @@ class NotificationService:
 
     async def close(self) -> None:
         """Disconnect from the bus. Notifications that are shown stay."""
-        bus, self._bus = self._bus, None
+        bus = self._bus
+        self._bus = None
         self._ids.clear()
         if bus is not None:
             bus.disconnect()

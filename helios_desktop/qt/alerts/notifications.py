@@ -20,7 +20,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_system.tasks import Tasks
 
 _MAX_TEXT_LENGTH: Final = 400
-"""In characters. Parts of the text can come from a server."""
+"""The text is cut to this many characters, because parts of it can come from a server."""
 _SOUNDS: Final = {Health.CRITICAL: "dialog-error", Health.DEGRADED: "dialog-warning"}
 """Names from the freedesktop sound naming specification."""
 _Key = tuple[OpenCluster, AlertKind, str]

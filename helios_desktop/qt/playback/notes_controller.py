@@ -67,13 +67,16 @@ class NoteDialog(ModalDialog):
         self.edit.setAccessibleName("Note")
         self.edit.setPlaceholderText("Optional note. Enter saves, Shift+Enter starts a new line.")
         self.edit.selectAll()
+
         self.on = make_note(on)
-        self.save, cancel = make_button("Save", self.accept), make_button("Cancel", self.reject)
         self.body.setSpacing(PAD)
         if problem:
             self.body.addWidget(make_note(problem, kind="problem"))
         self.body.addWidget(self.on)
         self.body.addWidget(self.edit)
+
+        self.save = make_button("Save", self.accept)
+        cancel = make_button("Cancel", self.reject)
         limit = make_label(f"Maximum {count_text(MAX_CHARACTERS)} characters", kind="faint")
         self.add_buttons(cancel, self.save, left=(limit,))
         self.edit.setFocus()
@@ -246,11 +249,12 @@ class NotesController:
     async def _ask(self, title: str, on: str, text: str, save: Callable[[str], Awaitable[None]]) -> None:
         """Ask for the text until it is saved or the user cancels, so that a failed write does not lose it."""
         problem = ""
-        while (typed := await self._show_dialog(title, on, text, problem)) is not None:
+        while (answer := await self._show_dialog(title, on, text, problem)) is not None:
             try:
-                await save(typed)
+                await save(answer)
             except RecordingError as error:
-                text, problem = typed, str(error)
+                text = answer
+                problem = str(error)
             else:
                 return
 

@@ -170,10 +170,11 @@ class PlaybackController:
 
     def _ask_to_save(self, kind: FileKind) -> None:
         view = self._view
-        source = self._view.source
+        source = view.source
         if source is None or source.recording_path is None:
             self._show_error("Nothing to save: nothing is recorded for this cluster.")
             return
+
         choices = time_span_options(
             view.end_ns,
             self._selected_range,
@@ -186,6 +187,7 @@ class PlaybackController:
             write = partial(save_recording, source.recording_path)
         else:
             write = partial(save_report, zone_of(view.times), view.description, source.recording_path)
+
         dialog = SaveDialog(kind, choices, default_path(source, kind.suffix), write, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         if kind is RECORDING:

@@ -27,7 +27,7 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, s
 from helios_system.tasks import Tasks
 
 _NARROW_PX: Final = 112
-"""Start of the switches, and of numbers with their units, from the right edge."""
+"""Switches, and numbers with their units, begin this far from the right edge."""
 
 Put = Callable[[tuple[str, ...], Any], None]
 

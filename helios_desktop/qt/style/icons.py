@@ -12,7 +12,7 @@ from helios_desktop.core.model.report import Role
 
 ICON_PX: Final = 16
 _RATIOS: Final = (1, 2, 3)
-"""Sharp at 100, 200 and 300 %."""
+"""Icons are drawn at these pixel ratios, so that they are sharp at 100, 200 and 300 %."""
 _STAR: Final = "M8 1.5 9.65 6.24 14.66 6.34 10.66 9.37 12.11 14.16 8 11.3 3.89 14.16 5.34 9.37 1.34 6.34 6.35 6.24Z"
 SHAPES: Final = {
     "star": f'<path d="{_STAR}" fill="currentColor"/>',

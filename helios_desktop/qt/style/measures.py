@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 from PySide6.QtGui import QFontDatabase, QFontInfo
 
 MARGIN: Final = 24
-"""From the edge of the window to its text."""
+"""The distance from the edge of the window to its text."""
 OUTDENT: Final = 16
 """How far the backgrounds of cards and rows extend into the margin."""
 WIDE_PX: Final = 2_560
@@ -62,7 +62,13 @@ _WIDE: Final = Measures(
 
 def measures_for(width: int) -> Measures:
     """Return the font and layout sizes for a window that is `width` pixels wide."""
-    return _scaled_measures(_SMALL if width < 1_920 else _LARGE if width < WIDE_PX else _WIDE, text_scale())
+    if width < 1_920:
+        measures = _SMALL
+    elif width < WIDE_PX:
+        measures = _LARGE
+    else:
+        measures = _WIDE
+    return _scaled_measures(measures, text_scale())
 
 
 @cache

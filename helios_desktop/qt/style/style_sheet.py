@@ -22,7 +22,7 @@ BODY: Final = 13
 TITLE: Final = 17
 """The font size of node names, current values and dialog titles."""
 MONO: Final = 12
-"""Smaller than `BODY`, because the monospaced font looks larger."""
+"""The size of the monospaced font. It is smaller than `BODY`, because that font looks larger."""
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }

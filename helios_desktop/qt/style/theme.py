@@ -40,7 +40,7 @@ _EQUAL_CONTRAST: Final = 0.179
 """The luminance on which black and white have the same contrast, by the formula of WCAG."""
 
 _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.ttf", "JetBrainsMono-Regular.ttf")
-"""TrueType, because Qt draws OpenType outlines much bolder on a dark background."""
+"""These are TrueType files, because Qt draws OpenType outlines much bolder on a dark background."""
 
 
 class StateColours(NamedTuple):
@@ -348,6 +348,7 @@ def palette(theme: Theme) -> QPalette:
         (role.Shadow, theme.background),
     ):
         result.setColor(name, colour)
+
     for name in (role.WindowText, role.Text, role.ButtonText, role.HighlightedText):
         result.setColor(QPalette.ColorGroup.Disabled, name, theme.text_tertiary)
     return result
@@ -365,6 +366,7 @@ def page_style(theme: Theme, px: int) -> str:
     text = theme.text.name()
     muted = theme.text_secondary.name()
     faint = theme.text_tertiary.name()
+
     return f"""
         p, td {{ color: {muted}; line-height: {height}px; margin: 0; }}
         td {{ padding-bottom: 6px; }}

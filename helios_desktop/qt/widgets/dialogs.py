@@ -239,11 +239,13 @@ class DialogTable(QTableView):
         self.setShowGrid(False)
         self.setWordWrap(False)
         self.setCornerButtonEnabled(False)
+
         self.horizontalHeader().setHighlightSections(False)
         self.horizontalHeader().setTextElideMode(Qt.TextElideMode.ElideRight)
         self.horizontalHeader().setSectionsClickable(False)
         # A column that is as wide as its values is measured each time the style changes.
         self.horizontalHeader().setResizeContentsPrecision(_MEASURED_ROWS)
+
         rows = self.verticalHeader()
         rows.hide()
         rows.setDefaultSectionSize(self.fontMetrics().height() + GAP)

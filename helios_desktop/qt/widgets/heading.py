@@ -62,14 +62,20 @@ class Heading(QWidget):
         """
         self._shown = headline, symbol, symbol_colour, prefers_warning
         measures = measures_for(self.window().width())
-        (text, duration, sentence, warning) = headline
+        text, duration, sentence, warning = headline
         symbol_px = measures.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
+
         if duration and measure_text(text + duration, px, MEDIUM) > room:
-            duration, sentence = "", f"{duration[0].upper()}{duration[1:]}. {sentence}"
+            sentence = f"{duration[0].upper()}{duration[1:]}. {sentence}"
+            duration = ""
         if warning and measure_text(sentence + warning, measures.title) > self.contentsRect().width() - _GAP:
-            sentence, warning = ("", warning) if prefers_warning else (sentence, "")
+            if prefers_warning:
+                sentence = ""
+            else:
+                warning = ""
+
         self._symbol.display(symbol, symbol_colour or self.title.palette().windowText().color(), symbol_px)
         self.title.display(text, px)
         self.duration.display(duration, px)

@@ -230,7 +230,8 @@ def show_health(area: QWidget, level: Health) -> None:
 def _restyle(widget: QWidget, name: str, value: str) -> None:
     if widget.property(name) != value:
         widget.setProperty(name, value)
-        # Qt does not apply the style sheet again when a property changes.
+        # WORKAROUND(PySide6 6.12): Qt does not apply the style sheet again when a property changes.
+        # Remove it when Qt does.
         for part in (widget, *filter(widget.isAncestorOf, widget.findChildren(QWidget))):  # not its popups
             part.style().polish(part)
         QWidget.update(widget)

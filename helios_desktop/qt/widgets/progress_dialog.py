@@ -29,7 +29,8 @@ class ProgressDialog(ModalDialog):
     def __init__(self, title: str, parent: QWidget) -> None:
         super().__init__(title, parent, _WIDTH)
         self.is_cancelled = False
-        self.bar, self.cancel = QProgressBar(), make_button("Cancel", self.reject)
+        self.bar = QProgressBar()
+        self.cancel = make_button("Cancel", self.reject)
         self.bar.setAccessibleName("Progress")
         self.bar.setTextVisible(False)
         self.body.addWidget(self.bar)
