@@ -9,7 +9,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_protocol.timestamps import EpochNs
 
 AlertKey = tuple[AlertKind, str]
-"""Kind and subject."""
+"""The kind and the subject of an alert."""
 
 
 class Trouble(NamedTuple):

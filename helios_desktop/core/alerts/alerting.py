@@ -111,7 +111,9 @@ class ClusterAlerting:
                 self._waiting[alert.number] = alert
         if not self._waiting or self._settings().is_quiet(self._now()):
             return
-        waiting, self._waiting = self._waiting, {}
+
+        waiting = self._waiting
+        self._waiting = {}
         for number, alert in waiting.items():
             if alert.until_ns is None:
                 self._notified.add(number)

@@ -43,11 +43,11 @@ _WEBHOOK_TIMEOUT_S: Final = 15.0
 _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
-"""Where a chat would find a mention, a channel or a link, as in `@all`, `[a](b)`, `https://` and `example.com`."""
+"""Matches what a chat takes for a mention, a channel or a link: `@all`, `[a](b)`, `https://` and `example.com`."""
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
-"""No notification has a link of ours. But a server can put one into a name, and another recorder into any text."""
+"""Matches links. Our texts have none, but a server can put a link into a name, and another recorder into any text."""
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
-"""A variable, as in a shell, or a URL. It can be a secret, and errors name the program."""
+"""Matches a shell variable or a URL in place of a program. Both can be secret, and errors name the program."""
 _Time = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)
@@ -199,13 +199,11 @@ async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
 
     async def result(channel: AlertChannel) -> ChannelResult:
         started = time.perf_counter()
-        outcome = Outcome.OK
-        advice = ""
         try:
             text = await deliver(channel, settings, test)
         except DeliveryError as error:
-            outcome, text, advice = Outcome.FAILED, str(error), error.advice
-        return ChannelResult(channel, outcome, time.perf_counter() - started, text, advice)
+            return ChannelResult(channel, Outcome.FAILED, time.perf_counter() - started, str(error), error.advice)
+        return ChannelResult(channel, Outcome.OK, time.perf_counter() - started, text)
 
     return tuple(await asyncio.gather(*map(result, channels_of(settings))))
 
@@ -219,24 +217,31 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
         and `until` (None while active). Times are RFC 3339 in UTC.
     """
     # Each value is one line without control characters, because it also becomes an environment variable.
-    cluster, environment, incident, summary = (
+    cluster, environment, alert_id, summary = (
         detail_of(text, _MAX_TEXT_CHARACTERS)
         for text in (notification.cluster, notification.environment, notification.id, notification.text)
     )
+
     since_ns = notification.since_ns
     until_ns = notification.until_ns
     name = f"{cluster} ({environment})" if environment else cluster
     if until_ns is not None:
-        length = plain_numbers(age_text(until_ns - since_ns))
-        unseen = f"This condition no longer applies. Its end was not observed; it lasted at most {length}."
-        text = f"Resolved: {name}: {summary} {f'It lasted {length}.' if notification.is_end_seen else unseen}"
+        duration = plain_numbers(age_text(until_ns - since_ns))
+        if notification.is_end_seen:
+            ending = f"It lasted {duration}."
+        else:
+            ending = f"This condition no longer applies. Its end was not observed; it lasted at most {duration}."
+        text = f"Resolved: {name}: {summary} {ending}"
     else:
         since = date_time_text(since_ns, TimeStyle.UTC, with_zone=True)
-        word = notification.severity.name.capitalize() + (" (update)" if notification.repeat else "")
-        text = f"{word}: {name}: {summary} Since {since}."
+        label = notification.severity.name.capitalize()
+        if notification.repeat:
+            label += " (update)"
+        text = f"{label}: {name}: {summary} Since {since}."
+
     return {
         "text": _LINK.sub("\\g<0>\u200b", text),
-        "id": incident,
+        "id": alert_id,
         "status": "active" if until_ns is None else "resolved",
         "severity": notification.severity.name.lower(),
         "repeat": notification.repeat,
@@ -263,6 +268,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
         address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
     except ValueError:
         raise DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
+
     body = msgspec.json.encode(record)
     proxy = None
     try:
@@ -279,7 +285,8 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
                 allow_redirects=False,
             ) as response,
         ):
-            status, retry_after_s = response.status, parse_retry_after(response.headers)
+            status = response.status
+            retry_after_s = parse_retry_after(response.headers)
     except CallError as error:
         failure = error.failure
     except (aiohttp.ClientError, OSError, UnicodeError) as error:
@@ -289,6 +296,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
             _check_status(address.host, status, retry_after_s, through(proxy))
             return f"Delivered to {address.host}."
         failure = proxy.refusal(status)
+
     message = failure.message("webhook")
     if failure.cause is Cause.TLS:
         advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
@@ -307,6 +315,7 @@ def _check_status(host: str, status: int, retry_after_s: float, route: str) -> N
     """Raise `DeliveryError` unless the HTTP status means success. `route` follows the status in the message."""
     if 200 <= status < 300:
         return
+
     # The body is not quoted, because it can repeat the URL.
     answer = status_text(status) + route
     if 300 <= status < 400:
@@ -348,10 +357,11 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
     if _NOT_A_PROGRAM.match(program):
         advice = "Put `env` before a variable. Set a URL as the webhook."
         raise DeliveryError("The command does not begin with a program.", advice)
+
     environment = {f"HELIOS_{key.upper()}": "" if value is None else str(value) for key, value in record.items()}
     try:
-        if found := shutil.which(program):
-            check_trusted(Path(found))
+        if program_path := shutil.which(program):
+            check_trusted(Path(program_path))
         transport, process = await asyncio.get_running_loop().subprocess_exec(
             _CommandProtocol, *arguments, stderr=STDOUT, env={**os.environ, **environment}
         )
@@ -365,10 +375,13 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
             f"Cannot run {program}: {reason}.",
             "Use the full path of a program, and make sure that you can execute it.",
         ) from None
+
     try:
         with closing(transport):  # kills the command if it still runs
             stdin = cast("asyncio.WriteTransport", transport.get_pipe_transport(0))
-            if not stdin.is_closing():  # a quick command has exited already, and then uvloop refuses to write
+            # WORKAROUND(uvloop 0.24): it refuses to write if a quick command has exited already.
+            # Remove the check when uvloop ignores such a write, as asyncio does.
+            if not stdin.is_closing():
                 stdin.write(msgspec.json.encode(record))
                 stdin.close()
             async with asyncio.timeout(COMMAND_TIMEOUT_S):
@@ -379,8 +392,9 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
         raise DeliveryError(summary, "Run it in a terminal to see what it is waiting for.") from None
     finally:
         await process.has_exited.wait()
-        if printed := detail_of(process.output.decode(errors="replace")):
-            _log.info("%s printed: %s", program, printed)
+        if output := detail_of(process.output.decode(errors="replace")):
+            _log.info("%s printed: %s", program, output)
+
     code = transport.get_returncode()
     if code:
         raise DeliveryError(

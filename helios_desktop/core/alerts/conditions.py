@@ -62,23 +62,27 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     """
     if state.mixes_simulation and state.is_simulated:
         return ConditionReport((), frozenset({"incident", "observer_lost"}), {})
+
     expected = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer, state)]
     are_all_lost = len(missing) == len(expected)
+
     unknown: set[AlertKind] = set()
     if are_all_lost and (expected or not state.observers):
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
     # That data arrives again is no good news while it does not show whether writes work.
-    seen_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
-    if state.health.writes is Writes.UNKNOWN and state.now_ns - seen_ns < CALM_NS:
+    sight_regained_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
+    if state.health.writes is Writes.UNKNOWN and state.now_ns - sight_regained_ns < CALM_NS:
         unknown.add("observer_lost")
     if not state.members:
         unknown.add("incident")
-    spans = (span for incident in state.open_incidents for span in incident.spans)
+
     # After a member is back, the monitor needs a while to connect to it again.
-    since_ns = state.now_ns - (0 if are_all_lost else CALM_NS)
-    nodes = {span.node for span in spans if span.is_lost and (span.is_open or span.last_ns > since_ns)}
-    conditions = (*_lost_observers(state, missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
+    since_ns = state.now_ns if are_all_lost else state.now_ns - CALM_NS
+    losses = (span for incident in state.open_incidents for span in incident.spans if span.is_lost)
+    lost_nodes = {span.node for span in losses if span.is_open or span.last_ns > since_ns}
+
+    conditions = (*_lost_observers(state, missing, lost_nodes, are_all_lost=are_all_lost), *_open_incidents(state))
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 
 
@@ -102,9 +106,10 @@ def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, trouble
         if subject in state.observers:
             return is_reporting(state.observers[subject]) or state.is_removed(state.observers[subject])
         return any(map(is_reporting, state.observers.values()))
+
     health = state.health
-    lasting = [incident for incident in state.open_incidents if may_continue(incident, troubles)]
-    if health.level in {Health.UNKNOWN, Health.CRITICAL} or any(incident.subject == subject for incident in lasting):
+    incidents = [incident for incident in state.open_incidents if may_continue(incident, troubles)]
+    if health.level in {Health.UNKNOWN, Health.CRITICAL} or any(incident.subject == subject for incident in incidents):
         return False
     return not any(_is_out(state, node) for node in nodes)
 
@@ -115,56 +120,86 @@ def _is_out(state: ClusterState, node: str) -> bool:
 
 
 def _open_incidents(state: ClusterState) -> Iterator[Condition]:
-    health = state.health
     for incident in state.open_incidents:
         if incident.severity <= Severity.NOTICE:
             continue
-        # After an incident's sentence, "No writes for 14 s" would read like an outage.
-        idle_text = "The cluster has a leader." if incident.outages else "The cluster has a leader, and seems idle."
-        writes_text = idle_text if health.writes is Writes.IDLE else health.writes_text
-        rule = RULES.get(incident.cause)
-        is_stopped = health.writes is Writes.STOPPED or any(outage.is_probable for outage in incident.outages[-1:])
-        is_redundant = (rule and rule.mentions_writes and incident.main.until_ns is None) or (
-            is_stopped and incident.worst_outage and incident.outages[-1].ended_ns is None
+
+        urgency = find_urgency(incident, fresh_since_ns(state))
+        yield Condition(
+            kind="incident",
+            subject=incident.subject,
+            text=_incident_text(incident, state, urgency.due),
+            severity=urgency.severity,
+            since_ns=incident.since_ns,
+            nodes=incident.nodes,
+            due=urgency.due,
+            named=urgency.named,
         )
-        is_complete = health.writes is Writes.WORKING or is_redundant
-        text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
-        if any(outage.certainty is Certainty.SUSPECTED and outage.is_lasting for outage in incident.outages):
-            text += " The cluster was idle, so it may be only the gateways that have failed."
-        severity, due, named = find_urgency(incident, fresh_since_ns(state))
-        if any(trouble.name == PAST_OUTAGE for trouble in due) and not incident.worst_outage and incident.outage:
-            text += f" {incident.outage.sentence}" if incident.outage.ended_ns else ""
-        yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)
+
+
+def _incident_text(incident: Incident, state: ClusterState, due: Iterable[Trouble]) -> str:
+    """Return the incident's sentence, followed by what that sentence leaves open about writes."""
+    health = state.health
+    text = incident.sentence
+    if health.writes is not Writes.WORKING and not _mentions_writes(incident, health.writes):
+        if health.writes is Writes.IDLE:
+            # After an incident's sentence, "No writes for 14 s" would read like an outage.
+            text += " The cluster has a leader." if incident.outages else " The cluster has a leader, and seems idle."
+        else:
+            text += f" {health.writes_text}"
+
+    if any(outage.certainty is Certainty.SUSPECTED and outage.is_lasting for outage in incident.outages):
+        text += " The cluster was idle, so it may be only the gateways that have failed."
+
+    is_past_outage_due = any(trouble.name == PAST_OUTAGE for trouble in due)
+    if is_past_outage_due and not incident.worst_outage and incident.outage and incident.outage.ended_ns:
+        text += f" {incident.outage.sentence}"
+    return text
+
+
+def _mentions_writes(incident: Incident, writes: Writes) -> bool:
+    """Return whether the incident's sentence already describes the present state of writes."""
+    rule = RULES.get(incident.cause)
+    if rule is not None and rule.mentions_writes and incident.main.until_ns is None:
+        return True
+    if not incident.worst_outage:
+        return False
+
+    last_outage = incident.outages[-1]
+    return last_outage.ended_ns is None and (writes is Writes.STOPPED or last_outage.is_probable)
 
 
 def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
     for event in events:
-        if isinstance(incident := event.body, Incident) and incident.until_ns is not None:
+        incident = event.body
+        if isinstance(incident, Incident) and incident.until_ns is not None:
             text = f"{incident.sentence} {WITHDRAWAL}" if incident.withdrawn_outages else incident.sentence
             yield ("incident", incident.subject), EndedCondition(text, incident.until_ns)
 
 
 def is_reporting(observer: ObserverState) -> bool:
     """Return whether the observer is connected, and has data that is not stale or reports its node as stopped."""
-    return observer.connection.phase in RECEIVING and (
-        not observer.freshness.is_stale or observer.report.stopped is not None
-    )
+    if observer.connection.phase not in RECEIVING:
+        return False
+    return not observer.freshness.is_stale or observer.report.stopped is not None
 
 
 def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
     """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
     if is_reporting(observer):
         return False
+    if observer.connection.phase not in RECEIVING:
+        return True
+
     last_ns = observer.freshness.last_status_ns
-    is_due = observer.traffic.topics[Topic.STATUS].requested and last_ns is not None and last_ns < fresh_since_ns(state)
-    return observer.connection.phase not in RECEIVING or is_due
+    return observer.traffic.topics[Topic.STATUS].requested and last_ns is not None and last_ns < fresh_since_ns(state)
 
 
 def _lost_observers(
-    state: ClusterState, missing: list[ObserverState], nodes: AbstractSet[str], *, are_all_lost: bool
+    state: ClusterState, missing: list[ObserverState], lost_nodes: AbstractSet[str], *, are_all_lost: bool
 ) -> Iterator[Condition]:
-    """Find the servers that are lost. `nodes` are the lost members, which have an incident."""
-    if are_all_lost and any(observer.node not in nodes for observer in missing):
+    """Find the servers that are lost, unless the incident of a member in `lost_nodes` explains that."""
+    if are_all_lost and any(observer.node not in lost_nodes for observer in missing):
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
         )
@@ -173,22 +208,24 @@ def _lost_observers(
         # A power loss of all members looks just like this.
         yield _observer_lost("", text.rstrip(), Severity.CRITICAL, last_ns)
         return
+
     # A server that has never reported can be that of any lost member whose own server is unknown.
-    nameless = sum(observer.node is None for observer in missing)
-    has_owners = nameless <= len(nodes - {observer.node for observer in state.observers.values()})
+    nameless_count = sum(observer.node is None for observer in missing)
+    nodes_without_server = lost_nodes - {observer.node for observer in state.observers.values()}
+    are_nameless_explained = nameless_count <= len(nodes_without_server)
+
     for observer in missing:
-        if observer.node in nodes or (observer.node is None and has_owners):
+        if observer.node in lost_nodes or (observer.node is None and are_nameless_explained):
             continue  # the incident explains it
         if state.is_removed(observer):
             continue
+
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        text = f"No status from {observer.server} {name}. {tunnel_doubt([observer]) or lateness_doubt(state)}".rstrip()
-        since_ns = (
-            observer.traffic.last_ns
-            if observer.connection.phase not in RECEIVING
-            else observer.freshness.last_status_ns
-        )
-        yield _observer_lost(observer.name, text, Severity.WARNING, since_ns)
+        doubt = tunnel_doubt([observer]) or lateness_doubt(state)
+        text = f"No status from {observer.server} {name}. {doubt}"
+        is_connected = observer.connection.phase in RECEIVING
+        since_ns = observer.freshness.last_status_ns if is_connected else observer.traffic.last_ns
+        yield _observer_lost(observer.name, text.rstrip(), Severity.WARNING, since_ns)
 
 
 def _observer_lost(name: str, text: str, severity: Severity, since_ns: int | None) -> Condition:
@@ -202,7 +239,7 @@ DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
 )
 """How long a condition must last before there is an alert. For an incident, `urgency.py` decides that."""
 MAX_CHECK_INTERVAL_NS: Final = 3 * NS
-"""More of the time between two checks does not count: this machine was asleep, or its timers are late."""
+"""At most this much time counts between two checks. After that, this machine was asleep, or its timers are late."""
 REPEAT_NS: Final = 600 * NS
 """A problem of the monitor that comes back within this time continues the old alert."""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
@@ -233,61 +270,68 @@ class Alerts(Struct, frozen=True, gc=False):
     present: frozenset[str] = frozenset()
 
 
-def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: EpochNs) -> tuple[Alerts, tuple[Alert, ...]]:
+def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tuple[Alerts, tuple[Alert, ...]]:
     """Begin, update and resolve alerts. An alert neither begins nor ends while its condition is unknown.
 
     Args:
         alerts: The result of the previous check; `Alerts()` for the first.
-        found: The current conditions, from `find_conditions`.
+        report: The current conditions, from `find_conditions`.
         now_ns: The time of this check. Checks should be about a second apart.
 
     Returns:
         The alerts to pass to the next check, and the alerts that began, got worse or were resolved with this check.
     """
-    # With late timers, one check can see an incident end and the next one begin. That one waits for the next check.
-    conditions = {condition.key: condition for condition in found.conditions if condition.key not in found.ended}
+    # With late timers, one check can see an incident end and another begin. The new incident waits for the next check.
+    conditions = {condition.key: condition for condition in report.conditions if condition.key not in report.ended}
     active: dict[AlertKey, Alert] = {}
     cleared: dict[AlertKey, int] = {}
     pending: dict[AlertKey, int] = {}
     changed: list[Alert] = []
+
     for key, alert in alerts.active.items():
         condition = conditions.pop(key, None)
         if condition is not None:
-            times = alert.times + (key in alerts.cleared)
+            times = alert.times + 1 if key in alerts.cleared else alert.times
             active[key] = replace(alert, text=condition.text, nodes=condition.nodes, after_ns=now_ns, times=times)
             if condition.severity > alert.severity or not condition.due <= alert.troubles:
                 severity = max(alert.severity, condition.severity)
                 active[key] = replace(active[key], severity=severity, troubles=alert.troubles | condition.named)
                 changed.append(active[key])
-        elif alert.kind in found.unknown:
+        elif alert.kind in report.unknown:
             active[key] = alert  # its resolve delay starts again
         else:
-            ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
+            ended = report.ended.get(key, EndedCondition(alert.text, now_ns))
             cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
             ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
-            if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
+            delay_s = _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1]
+            if now_ns - cleared_ns < delay_s * NS:
                 active[key] = ending
                 cleared[key] = cleared_ns
             else:
                 changed.append(replace(ending, since_ns=min(alert.since_ns, cleared_ns), until_ns=cleared_ns))
     resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
-    number = alerts.last_number
+
     # Time goes back if a client continues with the state of a recorder that has another clock.
     gap_ns = now_ns - alerts.checked_ns
     unseen_ns = gap_ns - min(max(gap_ns, 0), MAX_CHECK_INTERVAL_NS)
+
+    # The conditions that are left have no alert yet.
+    number = alerts.last_number
     for key, condition in conditions.items():
         seen_ns = alerts.pending[key] + unseen_ns if key in alerts.pending else now_ns
         if condition.severity <= Severity.NOTICE or now_ns - seen_ns < DELAYS_S[condition.kind] * NS:
             pending[key] = seen_ns
             continue
+
         number += 1
-        before = None if condition.kind == "incident" else _earlier_alert(resolved, key, now_ns - REPEAT_NS)
-        if before is not None:
-            resolved.remove(before)
-        active[key] = _new_alert(number, condition, seen_ns, now_ns, before)
+        earlier = None if condition.kind == "incident" else _earlier_alert(resolved, key, now_ns - REPEAT_NS)
+        if earlier is not None:
+            resolved.remove(earlier)
+        active[key] = _new_alert(number, condition, seen_ns, now_ns, earlier)
         changed.append(active[key])
-    present = frozenset(trouble.name for condition in found.conditions for trouble in condition.named)
-    return Alerts(
+
+    present = frozenset(trouble.name for condition in report.conditions for trouble in condition.named)
+    next_alerts = Alerts(
         checked_ns=now_ns,
         active=active,
         resolved=tuple(resolved[-MAX_RESOLVED:]),
@@ -295,15 +339,19 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: EpochNs) -> tup
         cleared=cleared,
         last_number=number,
         present=present,
-    ), tuple(changed)
+    )
+    return next_alerts, tuple(changed)
 
 
 def _earlier_alert(resolved: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:
     """Return the last alert for the same condition, if it was resolved after `since_ns`."""
-    return next((alert for alert in resolved if alert.key == key and (alert.until_ns or 0) > since_ns), None)
+    for alert in resolved:
+        if alert.key == key and (alert.until_ns or 0) > since_ns:
+            return alert
+    return None
 
 
-def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, before: Alert | None) -> Alert:
+def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, earlier: Alert | None) -> Alert:
     return Alert(
         number,
         condition.kind,
@@ -312,7 +360,7 @@ def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, bef
         condition.severity,
         since_ns=seen_ns if condition.since_ns is None else min(condition.since_ns, seen_ns),
         after_ns=now_ns,
-        times=1 if before is None else before.times + 1,
+        times=1 if earlier is None else earlier.times + 1,
         nodes=condition.nodes,
         troubles=condition.named,
     )

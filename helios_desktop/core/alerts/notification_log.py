@@ -84,11 +84,14 @@ class SentAlert(Struct, frozen=True):
         """
         if not trouble.occurrence:
             return trouble.name
+
         names = (f"{trouble.name} {number}" for number in count(1))
         latest = next(names)
         while (following := next(names)) in self.active.troubles:
             latest = following
-        return following if latest in self.active.troubles and (latest in self.over or latest in taken) else latest
+
+        has_ended = latest in self.over or latest in taken
+        return following if has_ended and latest in self.active.troubles else latest
 
     def due(self, channel: AlertChannel) -> Notification | None:
         """Return the next notification for the channel; None if the channel is up to date, or not in `delivered`.
@@ -98,18 +101,14 @@ class SentAlert(Struct, frozen=True):
         stage = self.delivered.get(channel)
         if stage is None:
             return None
-        return next(
-            (
-                notification
-                for notification in (self.active, self.resolved)
-                if notification and _stage(notification) > stage
-            ),
-            None,
-        )
+        for notification in (self.active, self.resolved):
+            if notification is not None and _stage(notification) > stage:
+                return notification
+        return None
 
 
 NotificationLog = Annotated[dict[str, SentAlert], Meta(max_length=MAX_ENTRIES)]
-"""By id, oldest first."""
+"""The sent alerts by id, oldest first."""
 
 
 def _stage(notification: Notification) -> Stage:
@@ -270,6 +269,9 @@ def pruned(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[No
     ends = sorted((entry.end_number, entry.resolved.until_ns or 0, key) for key, entry in entries if entry.resolved)
     due = [key for *_order, key in ends if any(map(log[key].due, channels))]
     finished = [key for *_order, key in ends if not any(map(log[key].due, channels))]
+    active = [key for key, entry in entries if entry.resolved is None]
+
     excess = max(len(finished) - KEPT_ENTRIES, len(entries) - MAX_ENTRIES, 0)
-    dropped = set([*finished, *due, *(key for key, entry in entries if entry.resolved is None)][:excess])
-    return {key: entry for key, entry in entries if key not in dropped}, max(0, excess - len(finished))
+    dropped = set([*finished, *due, *active][:excess])
+    remaining_log = {key: entry for key, entry in entries if key not in dropped}
+    return remaining_log, max(0, excess - len(finished))

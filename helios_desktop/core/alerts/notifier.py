@@ -42,7 +42,7 @@ from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
-"""For how many checks a notification is left to the gateway that sends. That one may lack the channel, or a route."""
+"""The number of checks for which a notification is left to the sending gateway, which may lack a channel or a route."""
 _SAVE_WAIT_S: Final = 2.0
 """How long a notification waits for the log to be written. A disk that hangs must not keep it back."""
 _SAVE_RETRY_S: Final = 5.0
@@ -88,16 +88,21 @@ class Notifier:
         self._is_sending = is_sending
         self._now = now
         self._sleep = sleep
+
         self._entries = {} if path is None else _read(path)
         self._reconciler = Reconciler()
+
         self._checks_due = Counter[tuple[str, AlertChannel]]()
         self._failures: dict[AlertChannel, str] = {}
         self._wake = {channel: asyncio.Event() for channel in AlertChannel}
+
         self._is_changed = asyncio.Event()
         self._is_saved = asyncio.Event()
         self._is_saved.set()
         self._has_file = False
         self._save_problem = ""
+
+    # The state of delivery
 
     @property
     def problems(self) -> tuple[str, ...]:
@@ -119,6 +124,8 @@ class Notifier:
         """The kinds of the alerts whose end a channel has not received yet."""
         channels = channels_of(self._settings())
         return {entry.kind for entry in self._entries.values() if not entry.resolved or any(map(entry.due, channels))}
+
+    # The notification log
 
     @property
     def shared_log(self) -> NotificationLog:
@@ -153,7 +160,8 @@ class Notifier:
         channels = channels_of(settings)
         if channels and not self._has_file:
             self._has_file = True
-            self._is_changed.set()  # reserves the space
+            self._is_changed.set()  # the first save reserves the disk space
+
         active = alerts.active.values() if channels and not settings.is_quiet(self._now()) else ()
         wanted = [alert for alert in active if settings.notifies(alert.kind, config.saved_id)]
         check = AlertCheck(
@@ -167,11 +175,13 @@ class Notifier:
             has_lease=self._is_sending(),
         )
         entries = self._reconciler.reconcile(self._entries, check)
-        if not check.has_lease:  # its new entries have waited already
-            new = entries.keys() - self._entries.keys()
-            self._checks_due.update({(key, channel): LAG_CHECKS for key in new for channel in channels})
-        due = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
-        self._checks_due = Counter({channel: self._checks_due[channel] + 1 for channel in due})
+
+        if not check.has_lease:
+            # A standby has already waited before it added these entries.
+            new_keys = entries.keys() - self._entries.keys()
+            self._checks_due.update({(key, channel): LAG_CHECKS for key in new_keys for channel in channels})
+        deliveries = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
+        self._checks_due = Counter({delivery: self._checks_due[delivery] + 1 for delivery in deliveries})
         self._replace(entries)
 
     def _sends(self, entry: SentAlert) -> bool:
@@ -186,14 +196,16 @@ class Notifier:
             self._entries = entries
             self._is_saved.clear()
             self._is_changed.set()
-        # Also without a change: quiet hours end, settings change, and this gateway can become the one that sends.
+
+        # Even if the log is unchanged, quiet hours can end, settings can change, and this gateway can take over.
         for channel, wake in self._wake.items():
             if self._due(channel):
                 wake.set()
-            elif not self._undelivered(channel):  # that another gateway sends now does not repair the channel
+            elif not self._undelivered(channel):  # a take-over by another gateway does not repair the channel
                 self._failures.pop(channel, None)
 
     def _due(self, channel: AlertChannel) -> dict[str, Notification]:
+        """Return the undelivered notifications that this process has to send, by alert id."""
         return {
             key: notification
             for key, notification in self._undelivered(channel).items()
@@ -203,7 +215,11 @@ class Notifier:
     def _undelivered(self, channel: AlertChannel) -> dict[str, Notification]:
         due = {key: notification for key, entry in self._entries.items() if (notification := entry.due(channel))}
         settings = self._settings()
-        return due if due and channel in channels_of(settings) and not settings.is_quiet(self._now()) else {}
+        if not due or channel not in channels_of(settings) or settings.is_quiet(self._now()):
+            return {}
+        return due
+
+    # Saving and delivering
 
     async def run(self) -> None:
         """Save the notification log and deliver the due notifications until cancelled. Run this as a background task.
@@ -254,6 +270,7 @@ class Notifier:
                 self._wake[channel].clear()
                 await self._wake[channel].wait()
                 continue
+
             # The oldest first, unless it has failed: a receiver that rejects one notification still gets the others.
             key = min(due, key=lambda candidate: attempts[candidate])
             try:
@@ -265,6 +282,7 @@ class Notifier:
                 backoff.after_failure(now_ns, min(error.retry_after_s, _MAX_RETRY_AFTER_S))
                 await self._sleep((backoff.retry_ns - now_ns) / NS)
                 continue
+
             backoff.failures = 0
             attempts.clear()
             if self._failures.pop(channel, None):

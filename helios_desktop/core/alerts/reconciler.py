@@ -32,13 +32,13 @@ from helios_protocol.timestamps import NS
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alerts about this process, which no other recorder can send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""For how many checks an alert must seem over if its end was not just seen. Some rules need that long to find it."""
+"""An alert must seem over for this many checks if its end was not just seen. Some rules need that long to find it."""
 LAG_CHECKS: Final = 20
-"""By how many checks two recorders can differ about the same change."""
+"""Two recorders can see the same change this many checks apart."""
 EXCHANGE_CHECKS: Final = 10
 """How long a change of the log can take to reach the other recorders, and their reaction to come back."""
 _OVER_CHECKS: Final = 3
-"""For how many checks a trouble must be absent to be over. A shorter pause does not end it for one recorder either."""
+"""A trouble is over if it is absent for this many checks. A shorter pause does not end it for one recorder either."""
 
 
 @dataclass(frozen=True)
@@ -128,15 +128,19 @@ class Reconciler:
         Call this exactly once per `check_alerts`, because waits are counted in calls. `log` is not modified, and
         nothing is sent or saved.
         """
-        self._previous_counts, self._counts = self._counts, Counter()
+        self._previous_counts = self._counts
+        self._counts = Counter()
+
         log = dict(log)
         for alert in self._missing(log, check):
             entry = notification_log.opened(log, alert, check.cluster, check.environment)
             log[entry.active.id] = notification_log.with_channels(entry, check.channels)
             self._numbers[entry.active.id] = alert.number
+
         unresolved = {key: entry for key, entry in log.items() if entry.resolved is None}
         self._announcements = {key: self._announcements.get(key, {}) for key in unresolved}
-        self._checks_with_data += check.state.health.level is not Health.UNKNOWN
+        if check.state.health.level is not Health.UNKNOWN:
+            self._checks_with_data += 1
         for key in unresolved:
             entry = replace(log[key], over=log[key].over.union(self._over(log[key], check)))
             if (active := check.alerts.active.get(entry.key)) is not None:
@@ -145,6 +149,7 @@ class Reconciler:
                 log[key] = self._continued(entry, active, check)
             else:
                 log[key] = notification_log.numbered(self._ended(entry, check), log)
+
         self._numbers = {key: number for key, number in self._numbers.items() if key in unresolved}
         self._entered = {key: alert for key, alert in self._entered.items() if key in check.alerts.active}
         return log
@@ -156,18 +161,20 @@ class Reconciler:
 
     def _missing(self, log: NotificationLog, check: AlertCheck) -> Iterator[Alert]:
         """Yield the alerts that need a new entry now."""
-        known = {entry.key for entry in log.values() if entry.resolved is None}
-        candidates, self._waiting = self._waiting, {}
+        open_keys = {entry.key for entry in log.values() if entry.resolved is None}
+        candidates = self._waiting
+        self._waiting = {}
         for alert in check.wanted:
-            if alert.key not in known and alert.key not in check.alerts.cleared and self._is_new(alert, check):
+            if alert.key not in open_keys and alert.key not in check.alerts.cleared and self._is_new(alert, check):
                 candidates[alert.number] = check.worded(alert)
+
         # A standby that began to watch after members were lost only knows that it gets no data from them.
-        is_loss_explained = not check.has_lease and ("incident", HEALTH) in known
+        is_loss_explained = not check.has_lease and ("incident", HEALTH) in open_keys
         for number, alert in candidates.items():
-            if alert.key in known or (is_loss_explained and alert.kind == "observer_lost"):
+            if alert.key in open_keys or (is_loss_explained and alert.kind == "observer_lost"):
                 continue
             if check.decides(alert.kind) or self._count("missing", number) > LAG_CHECKS:
-                known.add(alert.key)
+                open_keys.add(alert.key)
                 yield alert
             else:
                 self._waiting[number] = alert

@@ -14,7 +14,7 @@ from helios_protocol.timestamps import NS, EpochNs
 SLOW_FOR_S: Final = 60
 """Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""
 _FAILING_FOR_S: Final = 15
-"""The same if writes fail, and no other trouble explains that. Our choice: twice etcd's request timeout of 7 s."""
+"""Replaces `SLOW_FOR_S` if writes fail, and no other trouble explains that. It is twice etcd's request timeout, 7 s."""
 _MAX_REPEATS: Final = 2
 """Within an incident, the same trouble is announced at most this often, unless it is critical."""
 _SLOW: Final = "slow"
@@ -48,35 +48,45 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
     troubles = _troubles(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
     troubles = {name: spans for name, spans in troubles.items() if _is_current(spans, now_ns)}
+
     severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
     for name, spans in troubles.items():
         if name == _NETWORK:  # links fail and recover all the time if packets are lost
             trouble = Trouble(name)
             has_lasted = _has_lasted(spans)
         else:
-            *earlier, last = runs(spans)
-            times = min(1 + sum(map(_has_lasted, earlier)), _MAX_REPEATS)
-            has_lasted = _has_lasted(spans if times == 1 else last)
+            *earlier_runs, last_run = runs(spans)
+            occurrence = min(1 + sum(map(_has_lasted, earlier_runs)), _MAX_REPEATS)
+            has_lasted = _has_lasted(spans if occurrence == 1 else last_run)
             # An earlier blip may have been mentioned beside other trouble, which must not mute this loss.
-            is_critical = any(span.severity is Severity.CRITICAL for span in last)
-            trouble = Trouble(name, times + (len(earlier) if is_critical else bool(earlier)))
+            if any(span.severity is Severity.CRITICAL for span in last_run):
+                occurrence += len(earlier_runs)
+            elif earlier_runs:
+                occurrence += 1
+            trouble = Trouble(name, occurrence)
+
         if has_lasted:
             severity = max(severity, _severity(spans))
-            due = due | {trouble}
+            due |= {trouble}
         named |= {trouble}
-    if missed := _unannounced_outages(incident):
-        return Urgency(Severity.CRITICAL, due | {Trouble(PAST_OUTAGE, missed)}, named | {Trouble(PAST_OUTAGE, missed)})
+
+    if outage_count := _unannounced_outages(incident):
+        past_outage = Trouble(PAST_OUTAGE, outage_count)
+        return Urgency(Severity.CRITICAL, due | {past_outage}, named | {past_outage})
     return Urgency(severity, due, named)
 
 
 def _unannounced_outages(incident: Incident) -> int:
     """Return how many serious outages were only proved when they were over, by uptimes or by the commit index."""
     critical = [span for span in incident.spans if span.severity is Severity.CRITICAL]
-    return sum(
-        not _has_lasted([span for span in critical if outage.began_ns[0] <= span.last_ns and span.found_ns <= end_ns])
-        for outage in incident.outages
-        if outage.is_serious and (end_ns := outage.ended_ns) is not None
-    )
+    count = 0
+    for outage in incident.outages:
+        if not outage.is_serious or outage.ended_ns is None:
+            continue
+        spans = [span for span in critical if outage.began_ns[0] <= span.last_ns and span.found_ns <= outage.ended_ns]
+        if not _has_lasted(spans):
+            count += 1
+    return count
 
 
 def may_continue(incident: Incident, announced: Collection[str]) -> bool:
@@ -96,21 +106,27 @@ def _slowness(spans: Sequence[Span], for_s: int, now_ns: int) -> Urgency:
     """Return the urgency of slowness: that of the cluster as a whole, and that of each further member."""
     if not _is_slow_for(spans, for_s, now_ns):
         return Urgency(Severity.NOTICE, frozenset(), frozenset())
-    nodes = {span.node for span in spans if span.node and span.last_ns >= now_ns}
-    members = {f"{_SLOW} {node}": [span for span in spans if span.node == node] for node in nodes}
-    due = (name for name, own in members.items() if _is_slow_for(own, SLOW_FOR_S, now_ns))
-    return Urgency(_severity(spans), frozenset(map(Trouble, (_SLOW, *due))), frozenset(map(Trouble, (_SLOW, *members))))
+
+    due = {Trouble(_SLOW)}
+    named = {Trouble(_SLOW)}
+    slow_nodes = {span.node for span in spans if span.node and span.last_ns >= now_ns}
+    for node in slow_nodes:
+        trouble = Trouble(f"{_SLOW} {node}")
+        named.add(trouble)
+        if _is_slow_for([span for span in spans if span.node == node], SLOW_FOR_S, now_ns):
+            due.add(trouble)
+    return Urgency(_severity(spans), frozenset(due), frozenset(named))
 
 
 def _troubles(incident: Incident) -> dict[str, list[Span]]:
     troubles: dict[str, list[Span]] = {}
     for span in incident.spans:
         if span.severity > Severity.NOTICE and span.cause in RULES:
-            troubles.setdefault(_trouble(span), []).append(span)
+            troubles.setdefault(_trouble_name(span), []).append(span)
     return troubles
 
 
-def _trouble(span: Span) -> str:
+def _trouble_name(span: Span) -> str:
     rule = RULES[span.cause]
     if rule.is_permanent or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
         return rule.name
@@ -122,8 +138,11 @@ def _trouble(span: Span) -> str:
         return _SLOW
     if rule.scope is Scope.EFFECT:
         return "outage"
-    topic = rule.incident_topic
-    return _NETWORK if rule.is_about_network else f"{rule.name if topic == HEALTH else topic} {span.node}"
+    if rule.is_about_network:
+        return _NETWORK
+    if rule.incident_topic == HEALTH:
+        return f"{rule.name} {span.node}"
+    return f"{rule.incident_topic} {span.node}"
 
 
 def _is_current(spans: Sequence[Span], now_ns: int) -> bool:
@@ -136,11 +155,13 @@ def _severity(spans: Sequence[Span]) -> Severity:
 
 
 def _has_lasted(spans: Sequence[Span]) -> bool:
+    """Return whether the spans of any one node add up to `FOR_S`."""
     nodes = {span.node for span in spans}
     return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)
 
 
 def _is_slow_for(spans: Sequence[Span], for_s: int, now_ns: int) -> bool:
+    """Return whether the spans cover `for_s` seconds of the last `2 * for_s`."""
     first_ns = now_ns - 2 * for_s * NS
-    observed = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)
-    return covered_ns(observed) >= for_s * NS
+    periods = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)
+    return covered_ns(periods) >= for_s * NS
