@@ -110,7 +110,7 @@ DISTRIBUTIONS: Final = (
 """A machine with none of these files, such as one with Debian's package, has `DEFAULT_PORT` without TLS."""
 
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for distribution in DISTRIBUTIONS for port in distribution.metrics))
-"""To try if the distribution is unknown."""
+"""The ports that are tried if the distribution is unknown."""
 
 LOG_UNITS: Final = tuple(distribution.unit for distribution in DISTRIBUTIONS if distribution.unit)
 LOG_FILES: Final = tuple(

@@ -46,15 +46,18 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
     )
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
         return access
-    found = await _running(
-        [distribution for distribution in map(_installed, DISTRIBUTIONS) if distribution is not None]
-    )
-    access = replace(access, addresses=str(_local_address(found.port)))
-    if found is _PLAIN:
+
+    installed = [distribution for distribution in map(_installed, DISTRIBUTIONS) if distribution is not None]
+    distribution = await _running(installed)
+    access = replace(access, addresses=str(_local_address(distribution.port)))
+    if distribution is _PLAIN:
         return access
-    access = replace(access, ca_file=found.ca_file, cert_file=found.cert_file, key_file=found.key_file)
-    if path := _unreadable(found):
-        problem = f"Permission denied: only root can read the certificates of {found.name} ({path})."
+
+    access = replace(
+        access, ca_file=distribution.ca_file, cert_file=distribution.cert_file, key_file=distribution.key_file
+    )
+    if path := _unreadable(distribution):
+        problem = f"Permission denied: only root can read the certificates of {distribution.name} ({path})."
         return replace(access, problem=f"{problem} Run this with sudo, or connect with ssh:// and this machine's name.")
     return access
 
@@ -102,10 +105,12 @@ async def _running(installed: Sequence[Distribution]) -> Distribution:
     )
     if Cause.NONE in causes:
         return readable[causes.index(Cause.NONE)]
+
     if installed and _listening_hosts(DEFAULT_PORT):
         is_plain = await _handshake(DEFAULT_PORT, Tls(skips_verify=True)) not in {Cause.NONE, Cause.TIMEOUT}
         if is_plain:
             return _PLAIN
+
     foreign = [distribution for distribution, cause in zip(readable, causes, strict=True) if cause is Cause.TLS]
     return max(
         listening or installed,
@@ -145,15 +150,10 @@ def _local_address(port: int) -> Address:
 
 def _listening_hosts(port: int) -> list[str]:
     """Return the addresses of this machine at which the port is open, loopback first; none except on Linux."""
-    addresses = [
-        ipaddress.ip_address(_LOOPBACK) if address.is_unspecified else address
-        for address, its_port in _listening_sockets()
-        if its_port == port
-    ]
-    return [
-        str(address)
-        for address in sorted(addresses, key=lambda address: (not address.is_loopback, address.version, address.packed))
-    ]
+    addresses = [address for address, open_port in _listening_sockets() if open_port == port]
+    addresses = [ipaddress.ip_address(_LOOPBACK) if address.is_unspecified else address for address in addresses]
+    addresses.sort(key=lambda address: (not address.is_loopback, address.version, address.packed))
+    return [str(address) for address in addresses]
 
 
 def _listening_sockets() -> Iterator[tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]]:

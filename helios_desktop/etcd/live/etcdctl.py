@@ -21,10 +21,18 @@ def etcdctl_options(
     address: Address, ca_file: str, cert_file: str, key_file: str, *, skips_verify: bool
 ) -> dict[str, str]:
     """Return the endpoint and the options for TLS. `key_file` is "" if the key is in `cert_file`."""
-    url = f"{'unix' if address.is_socket else 'http'}{'s' if address.is_encrypted else ''}://{address.host_and_port}"
-    tls = {"cacert": ca_file, "cert": cert_file, "key": key_file or cert_file}
-    tls["insecure-skip-tls-verify"] = "true" if skips_verify else ""
-    return {"endpoints": url} | {name: value for name, value in tls.items() if value and address.is_encrypted}
+    scheme = "unix" if address.is_socket else "http"
+    if not address.is_encrypted:
+        return {"endpoints": f"{scheme}://{address.host_and_port}"}
+
+    options = {
+        "endpoints": f"{scheme}s://{address.host_and_port}",
+        "cacert": ca_file,
+        "cert": cert_file,
+        "key": key_file or cert_file,
+        "insecure-skip-tls-verify": "true" if skips_verify else "",
+    }
+    return {name: value for name, value in options.items() if value}
 
 
 def with_user(access: ToolAccess, user: str) -> ToolAccess:

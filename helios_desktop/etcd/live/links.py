@@ -45,15 +45,17 @@ def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int
 def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tuple[int, int] | tuple[None, None]:
     """Return how many links at most have worked all the time, and since when; None if that is unknown."""
     size = _beat_bytes(version)
+    if not size or not peers:
+        return None, None
+
     # With more peers it takes longer until a missing link outweighs one additional beat of each of the others.
     needed = min(max(peers, 2), 4)
     received = 0
-    if size and peers:
-        for interval in reversed(intervals):
-            received += interval.received
-            beats = (intervals[-1].until_ns - interval.since_ns - _JITTER_NS) // _BEAT_NS
-            if beats >= needed:
-                return min(peers, received // (size * beats)), interval.since_ns
+    for interval in reversed(intervals):
+        received += interval.received
+        beats = (intervals[-1].until_ns - interval.since_ns - _JITTER_NS) // _BEAT_NS
+        if beats >= needed:
+            return min(peers, received // (size * beats)), interval.since_ns
     return None, None
 
 

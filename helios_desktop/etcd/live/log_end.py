@@ -18,7 +18,7 @@ from helios_protocol.timestamps import NS
 LOG_END: Final = "end of the log"
 """The source of the observation."""
 WITH_LOG: Final = frozenset({Cause.REFUSED, Cause.NO_RESPONSE, Cause.STATUS_TIMED_OUT, Cause.UNREACHABLE})
-"""With another failure, such as one of SSH, the member may run again by now."""
+"""The failures that the log can explain. With another failure, such as one of SSH, the member may run again by now."""
 _NAME: Final = re.compile(r"Name:(\S+) ")
 _OLD_S: Final = 600
 """A supervisor starts a process again within this time. After that, its log may be in another place by now."""
@@ -75,14 +75,16 @@ def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) ->
     failure = find_failure(end.lines) if end.lines else None
     if failure is None:
         return replace(report, conditions=()) if report.conditions else report
+
     node = report.node or safe_name(_name_in(end.lines) or "etcd")
+    may_be_outdated = report.status is None and end.age_s > _OLD_S
     condition = ProvedCondition(
         cause=failure.cause,
         nodes=(node,),
         text=failure.text(node),
         evidence=(observation,),
         since_ns=None if report.status is None else report.status.at_ns,
-        is_probable=failure.is_probable or (report.status is None and end.age_s > _OLD_S),
+        is_probable=failure.is_probable or may_be_outdated,
         detail=failure.quote,
     )
     return replace(report, conditions=(condition,))

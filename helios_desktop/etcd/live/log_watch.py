@@ -58,12 +58,16 @@ class LogWatch:
 
     def on_failure(self, cause: Cause, name: str) -> None:
         """Note that there is no status. `name` is that of the member, "" if it is unknown."""
-        now_ns = self._failed_ns = self._now_ns()
-        self._has_closed |= cause is Cause.REFUSED
+        now_ns = self._now_ns()
+        self._failed_ns = now_ns
+        if cause is Cause.REFUSED:
+            self._has_closed = True
+
         if cause not in WITH_LOG:
             self._text = "{}"  # the reader forgets it, too
         elif self._has_closed:
-            self._name, self._due_ns = name, self._due_ns or now_ns + self._pause_ns
+            self._name = name
+            self._due_ns = self._due_ns or now_ns + self._pause_ns
             if now_ns >= self._due_ns:
                 self._is_due.set()
 

@@ -77,32 +77,40 @@ class MemberFinder:
     async def find(self, listed: MemberList, own_id: str, *, is_front: bool) -> Mapping[str, Address]:
         """Return the addresses by id. A member that does not respond has one only if the others can be reached."""
         if listed.members != self._listed:
-            self._listed, self._candidates = listed.members, self._find_candidates(listed)
+            self._listed = listed.members
+            self._candidates = self._find_candidates(listed)
         candidates = self._candidates
         self._confirmed = {
-            member_id: at for member_id, at in self._confirmed.items() if at in candidates.get(member_id, ())
+            member_id: address
+            for member_id, address in self._confirmed.items()
+            if address in candidates.get(member_id, ())
         }
         if self._route.keeps_streams:
-            return {candidate: addresses[0] for candidate, addresses in candidates.items()}  # a try would be a login
+            return {member_id: addresses[0] for member_id, addresses in candidates.items()}  # a try would be a login
+
         if self._endpoint.address in candidates.get(own_id, ()):
             self._confirmed[own_id] = self._endpoint.address
         if candidates != self._tried or time.monotonic() >= self._retry_s:
-            self._tried, self._retry_s = candidates, time.monotonic() + RETRY_S
+            self._tried = candidates
+            self._retry_s = time.monotonic() + RETRY_S
             if own_id not in self._confirmed:
                 await self._confirm(own_id, candidates.get(own_id, ()))
-            has_doubt = {candidate: at for candidate, at in candidates.items() if len(at) > 1 or not self._confirmed}
+            doubtful_ids = {
+                member_id for member_id, addresses in candidates.items() if len(addresses) > 1 or not self._confirmed
+            }
             await asyncio.gather(
-                *(self._confirm(member_id, has_doubt[member_id]) for member_id in has_doubt.keys() - {own_id})
+                *(self._confirm(member_id, candidates[member_id]) for member_id in doubtful_ids - {own_id})
             )
             if is_front and not self._confirmed:
                 await self._sample_front(listed)
+
         if self._confirmed:
             return {
-                candidate: self._confirmed.get(candidate, addresses[0]) for candidate, addresses in candidates.items()
+                member_id: self._confirmed.get(member_id, addresses[0]) for member_id, addresses in candidates.items()
             }
-        return (
-            {member_id: through_front(self._endpoint.address, member_id) for member_id in self.seen} if is_front else {}
-        )
+        if is_front:
+            return {member_id: through_front(self._endpoint.address, member_id) for member_id in self.seen}
+        return {}
 
     def _find_candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
         """Return the addresses that can lead to each member, the most likely first."""

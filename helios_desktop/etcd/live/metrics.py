@@ -122,7 +122,7 @@ _NAME: Final = _any_of(
 )
 _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
-"""The metrics usually have 2 000."""
+"""The metrics usually have 2 000 lines."""
 _MAX_USED: Final = 1_000
 """A member has about 70 of the metrics that are used, and five more for each peer that it ever had."""
 _CLOCK_TOLERANCE_S: Final = 2.0
@@ -164,19 +164,24 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
 
     Raises `ValueError` if they are not those of this member, or if a value is not an amount.
     """
-    if '\netcd_server_id{server_id="' + (f'{member_id}"' if member_id else "") not in f"\n{text}":
+    id_prefix = '\netcd_server_id{server_id="'
+    if member_id:
+        id_prefix += f'{member_id}"'
+    if id_prefix not in f"\n{text}":
         raise ValueError("no metrics of this etcd member")
     if text.count("\n") > MAX_LINES:
         raise ValueError(f"the metrics have more than {MAX_LINES} lines")
+
     lines = list(islice(_USED_LINE.finditer(f"\n{text}\n"), _MAX_USED + 1))
-    found = {line[1]: float(line[2]) for line in lines}
-    if found.get(_COMPACT_REVISION) == -1:  # it was never compacted
-        found[_COMPACT_REVISION] = 0
+    metrics = {line[1]: float(line[2]) for line in lines}
+    if metrics.get(_COMPACT_REVISION) == -1:  # it was never compacted
+        metrics[_COMPACT_REVISION] = 0
+
     # etcd's counts of watchers can fall below zero, and the limit of open files can be infinite.
-    found = {name: value for name, value in found.items() if name not in FIELDS or 0 <= value < MAX_INT64 / 2}
-    if not all(0 <= value < MAX_INT64 for value in found.values()) or not 0 < len(lines) <= _MAX_USED:
+    metrics = {name: value for name, value in metrics.items() if name not in FIELDS or 0 <= value < MAX_INT64 / 2}
+    if not all(0 <= value < MAX_INT64 for value in metrics.values()) or not 0 < len(lines) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
-    return found
+    return metrics
 
 
 def scrape_of(
@@ -192,12 +197,15 @@ def scrape_of(
     uptime_s = None if started_s is None or now_s is None else max(0, round(now_s - started_s))
     if before is None:
         return Scrape(took_ms, gauges, None, uptime_s)
-    counted = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(GAUGES)}
+
+    differences = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(GAUGES)}
     # The start time also changes if the member's clock is set.
     is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
-    if any(value < 0 for value in counted.values()) or (is_young and started_s != before.get(_STARTED)):
+    has_new_start = is_young and started_s != before.get(_STARTED)
+    if has_new_start or any(value < 0 for value in differences.values()):
         return Scrape(took_ms, gauges, None, uptime_s, has_restarted=True)
-    increase = {name: _rounded(name, round(value, 6)) for name, value in counted.items() if value}
+
+    increase = {name: _rounded(name, round(value, 6)) for name, value in differences.items() if value}
     return Scrape(took_ms, gauges | increase, interval_ms, uptime_s)
 
 
@@ -234,11 +242,12 @@ def round_trips_ms(scrape: Scrape) -> dict[str, float]:
     It publishes a moving average of its probes every 30 s. If they fail, it repeats the last one, or 0 if there was
     none.
     """
-    return {
-        peer: 1000 * seconds / count
-        for peer, count in scrape.by_member(_ROUND_TRIPS).items()
-        if count and (seconds := scrape.values.get(f'{_ROUND_TRIP_SECONDS}{{To="{peer}"}}'))
-    }
+    round_trips = {}
+    for peer, count in scrape.by_member(_ROUND_TRIPS).items():
+        seconds = scrape.values.get(f'{_ROUND_TRIP_SECONDS}{{To="{peer}"}}')
+        if count and seconds:
+            round_trips[peer] = 1000 * seconds / count
+    return round_trips
 
 
 def _stats(histogram: Mapping[float, int]) -> Stats | None:

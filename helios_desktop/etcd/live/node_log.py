@@ -91,7 +91,8 @@ class NodeLog(NamedTuple):
 
 async def read_output(stream: socket.socket, request: LogRequest) -> NodeLog:
     """Return what `SCRIPT` prints, and close the stream. It is hostile, and never stored. Raises `CallError`."""
-    loop, size = asyncio.get_running_loop(), 0
+    loop = asyncio.get_running_loop()
+    size = 0
 
     def receive() -> Iterator[bytes]:
         nonlocal size
@@ -121,26 +122,34 @@ def parse_output(chunks: Iterable[bytes], request: LogRequest) -> NodeLog:
     """Return the lines in the output of `SCRIPT`. Only one chunk of it is in memory at a time."""
     parts = _parts(chunks)
     first = next(parts)
-    now = _TIME.match(first[2])
+    now = _TIME.match(first.content)
     own_ns = time.time_ns()
     if now is None:
         return NodeLog()
+
     now_ns = int(now[0]) * NS
     since_ns = 0 if request.keeps_earlier else now_ns - request.age_s * NS
     files: list[LogFile] = []
-    for (number, name), own in groupby(chain([first], parts), key=lambda part: part[:2]):
+    for (number, name), log_parts in groupby(chain([first], parts), key=lambda part: (part.number, part.name)):
         if number > _MAX_FILES or len(files) > _MAX_FILES:
             break
-        files += (
-            replace(file, lines=tuple(line for line in file.lines if line.at_ns >= since_ns))
-            for file in parse_log(name, (part[2] for part in own))
-            if file.total
-        )
+        for file in parse_log(name, (part.content for part in log_parts)):
+            if file.total:
+                recent_lines = tuple(line for line in file.lines if line.at_ns >= since_ns)
+                files.append(replace(file, lines=recent_lines))
     return NodeLog(files, now_ns, now_ns + NS // 2 - own_ns)
 
 
-def _parts(chunks: Iterable[bytes]) -> Iterator[tuple[int, str, bytes]]:
-    """Yield the number and the name of a log with each part of it. What is before the first heading has number 0."""
+class _Part(NamedTuple):
+    """A piece of the output, with the number and the name of the log that it belongs to."""
+
+    number: int
+    name: str
+    content: bytes
+
+
+def _parts(chunks: Iterable[bytes]) -> Iterator[_Part]:
+    """Split the output at the headings of the logs. What is before the first heading has number 0."""
     number = 0
     name = ""
     rest = b""
@@ -148,15 +157,18 @@ def _parts(chunks: Iterable[bytes]) -> Iterator[tuple[int, str, bytes]]:
         # The beginning of a heading waits for its end.
         text = rest + chunk
         end = text.rfind(b"\n") + 1
-        text, rest = (text[:end], text[end:]) if len(text) - end <= _MAX_HEADING else (text, b"")
-        before, *others = _HEADING.split(text)
+        if len(text) - end > _MAX_HEADING:
+            end = len(text)
+        rest = text[end:]
+
+        before, *others = _HEADING.split(text[:end])
         if before:
-            yield number, name, before
+            yield _Part(number, name, before)
         for heading, content in zip(others[::2], others[1::2], strict=True):
-            number = number + 1
+            number += 1
             name = safe_text(heading.decode(errors="replace"))
-            yield number, name, content
-    yield number, name, rest
+            yield _Part(number, name, content)
+    yield _Part(number, name, rest)
 
 
 async def read_here(request: LogRequest) -> NodeLog:

@@ -112,18 +112,22 @@ async def _find_machines(
     await asyncio.gather(*(machine.ask() for machine in named))
     errors = [machine.error for machine in named if machine.error is not None]
     # The monitor would repeat a login that was refused, which can lock an account.
-    if len(errors) == len(named) and needs_user((failure := errors[0].failure).cause, has_worked=False):
-        raise FilesError(str(failure.message(MEMBER)))
+    if len(errors) == len(named) and needs_user(errors[0].failure.cause, has_worked=False):
+        raise FilesError(str(errors[0].failure.message(MEMBER)))
+
     first = max(named, key=lambda machine: len(machine.listed.members))
+    if not first.listed.members:
+        return named, first.listed
+
     responding = {machine.member_id: machine for machine in named if machine.member_id}
-    others = [
-        open_machine(replace_field(first.endpoint, address=address), member.id)
-        for member in first.listed.members
-        if member.id not in responding
-        for address in first.route.addresses_of(member)[:1]
-    ]
+    others = []
+    for member in first.listed.members:
+        if member.id in responding:
+            continue
+        if addresses := first.route.addresses_of(member):
+            others.append(open_machine(replace_field(first.endpoint, address=addresses[0]), member.id))
     await asyncio.gather(*(machine.ask() for machine in others if machine.endpoint.address.is_ssh))
-    return [*responding.values(), *others] if first.listed.members else named, first.listed
+    return [*responding.values(), *others], first.listed
 
 
 def _contents(machines: Sequence[_Machine], listed: MemberList, since_ns: int, until_ns: int) -> FileContents:
@@ -137,25 +141,28 @@ def _contents(machines: Sequence[_Machine], listed: MemberList, since_ns: int, u
         if machine.error is not None:
             failure = machine.error.failure
             remarks.append(f"The log of {name} was not read. {failure.message(MEMBER).summary}")
-        elif own := list(_files(machine, name, until_ns)):
-            files += own
+        elif machine_files := list(_files(machine, name, until_ns)):
+            files += machine_files
             remarks += _remarks(machine.log, name)
-            begins_ns[name] = min(file.seconds[0][0] for file in own) * NS
+            begins_ns[name] = min(file.seconds[0][0] for file in machine_files) * NS
         else:
             missing.append(name)
-    if short := [
+
+    short_logs = [
         f"{age_text(max(0, until_ns - at_ns))} on {name}"
         for name, at_ns in sorted(begins_ns.items())
         if at_ns > since_ns + _MARGIN_NS
-    ]:
-        remarks.append(f"The log goes back only {names_text(short)}.")
+    ]
+    if short_logs:
+        remarks.append(f"The log goes back only {names_text(short_logs)}.")
     if missing:
         remarks.append(
             f"No log of {members_text(sorted_names(missing))} was found for this time. "
             "Each one needs root on its machine: use ssh:// with a user who has sudo."
         )
-    known = {hexadecimal(member_id): name for member_id, name in names.items()}
-    contents = contents_since(files, known, since_ns)
+
+    names_by_id = {hexadecimal(member_id): name for member_id, name in names.items()}
+    contents = contents_since(files, names_by_id, since_ns)
     return replace_field(contents, remarks=(*contents.remarks, *remarks))
 
 

@@ -96,39 +96,45 @@ class EtcdMemory(Struct, frozen=True, gc=False):
 
 
 _Read = tuple[EtcdMemory, MemberReport] | None
-"""None if the text is malformed."""
+"""The new memory and report; None if the text of the observation is malformed."""
 
 
 def read(
     memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
 ) -> Reading[EtcdMemory]:
     """Return the memory and the report after an observation. No text raises an exception."""
-    found: _Read = memory, report
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
     if observation.source == PACE and (change := parse(ConnectionChange, observation.text)):
         return _with_pace(memory, report, change)
+
+    result: _Read = memory, report
     if observation.source == STATUS:
-        found = _read_status(memory, report, observation, others)
+        result = _read_status(memory, report, observation, others)
     elif observation.source == MEMBER_LIST:
-        found = _read_member_list(memory, report, observation, others)
+        result = _read_member_list(memory, report, observation, others)
     elif observation.source == METRICS:
-        found = _read_metrics(memory, replace(report, lacks_ssh_session=False), observation)
+        result = _read_metrics(memory, replace(report, lacks_ssh_session=False), observation)
     elif observation.source == SESSION_LIMIT:
-        found = memory, replace(report, lacks_ssh_session=True)
+        result = memory, replace(report, lacks_ssh_session=True)
     elif observation.source == CERTIFICATE:
-        found = _read_certificate(memory, report, observation)
+        result = _read_certificate(memory, report, observation)
     elif observation.source == DATA_HASH:
-        found = _read_data_hash(memory, report, observation)
+        result = _read_data_hash(memory, report, observation)
     elif observation.source == LOG_END:
         end = parse(LogEnd, observation.text)
-        found = None if end is None else (memory, with_log_end(report, end, observation))
-    return Reading(memory, report, is_malformed=True) if found is None else Reading(*found)
+        result = None if end is None else (memory, with_log_end(report, end, observation))
+
+    if result is None:
+        return Reading(memory, report, is_malformed=True)
+    return Reading(*result)
 
 
 def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> Reading[EtcdMemory]:
     memory = replace(memory, link_bytes=())
-    report = replace(report, timed_out=None) if report.timed_out else report
+    if report.timed_out:
+        report = replace(report, timed_out=None)
+
     change = parse(ConnectionChange, observation.text)
     if change is None or not change.source:
         return Reading(memory, report)
@@ -154,28 +160,33 @@ def _read_member_list(
     listed = parse(MemberList, observation.text)
     if listed is None or not listed.members or not listed.header.member_id.strip("0"):
         return None
-    known = memory if memory.listed.members else _with_latest_list(others, listed.header) or memory
-    listed = listed.identified(known.listed)
+
+    previous_list = memory.listed
+    if not previous_list.members and (latest := _with_latest_list(others, listed.header)):
+        previous_list = latest.listed
+    listed = listed.identified(previous_list)
     memory = replace(memory, listed=listed, listed_ns=observation.received_ns)
     if not _is_before_start(listed, listed.header.member_id):
         memory, report = _identified(memory, report, listed.header)
+
     members = tuple(
         ListedMember(member.node_id, member.address, hexadecimal(member.id), member.is_learner, member.is_started)
         for member in sorted(listed.members, key=lambda member: member.node_id)
     )
     if report.hides_members is not listed.is_partial:
         report = replace(report, hides_members=listed.is_partial)
-    last = report.members
-    is_known = last is not None and last.value == members and last.observation.epoch == observation.epoch
-    return memory, report if is_known else replace(report, members=Sourced(members, observation))
+    previous = report.members
+    if previous is None or previous.value != members or previous.observation.epoch != observation.epoch:
+        report = replace(report, members=Sourced(members, observation))
+    return memory, report
 
 
 def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
     """Return the memory with the latest member list of the cluster that sent `header`."""
-    found = [
+    candidates = [
         memory for memory in memories if memory.listed.members and memory.listed.header.cluster_id == header.cluster_id
     ]
-    return max(found, key=lambda memory: memory.listed_ns, default=None)
+    return max(candidates, key=lambda memory: memory.listed_ns, default=None)
 
 
 def _is_before_start(listed: MemberList, member_id: str) -> bool:
@@ -185,36 +196,44 @@ def _is_before_start(listed: MemberList, member_id: str) -> bool:
 
 
 def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader) -> tuple[EtcdMemory, MemberReport]:
-    """Return both with the member that sent `header`. The report of another node is dropped."""
+    """Return the memory and the report for the member that sent `header`. The report of another node is dropped."""
     member = memory.listed.find(header.member_id)
-    # A member keeps its name after it was removed.
-    known = report.node if memory.member_id == header.member_id else None
-    node = member.node_id if member is not None else known or hexadecimal(header.member_id)
+    if member is not None:
+        node = member.node_id
+    elif memory.member_id == header.member_id and report.node:
+        node = report.node  # a member keeps its name after it was removed
+    else:
+        node = hexadecimal(header.member_id)
+
     if memory.member_id != header.member_id:
         memory = EtcdMemory(
             header.member_id, memory.listed, memory.listed_ns, connect_ms=memory.connect_ms, slowdown=memory.slowdown
         )
     if report.node not in (None, node):
         report = MemberReport(certificate=report.certificate)
+
     cluster_id = hexadecimal(header.cluster_id)
-    is_same = (report.node, report.cluster_id) == (node, cluster_id)
-    return memory, report if is_same else replace(report, node=node, cluster_id=cluster_id)
+    if report.node != node or report.cluster_id != cluster_id:
+        report = replace(report, node=node, cluster_id=cluster_id)
+    return memory, report
 
 
 def _read_status(
     memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
 ) -> _Read:
     timed = parse(TimedStatus, observation.text)
-    at_ns = observation.received_ns
     if timed is None:
         return None
     response = timed.response
     if response is None:
         return memory, replace(report, timed_out=observation)
+
     own_id = response.header.member_id
-    report = replace(report, conditions=()) if report.conditions else report
     if not own_id.strip("0"):
         return None
+    if report.conditions:
+        report = replace(report, conditions=())
+
     if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):
         if latest.listed.find(own_id) is None and memory.member_id != own_id:
             return memory, report  # the list is from before it was added
@@ -222,11 +241,16 @@ def _read_status(
     if _is_before_start(memory.listed, own_id):
         return memory, report
     memory, report = _identified(memory, report, response.header)
-    names = memory.listed.names()
+
+    at_ns = observation.received_ns
     term = int(response.raft_term)
     if (response.leader, term) != (memory.leader_id, report.present_term):
         memory = replace(memory, leader_id=response.leader, leader_ns=at_ns)
-        report = replace(report, contacts=None, statuses=() if term < (report.present_term or 0) else report.statuses)
+        report = replace(report, contacts=None)
+        if term < (report.present_term or 0):
+            report = replace(report, statuses=())
+
+    names = memory.listed.names()
     has_leader = response.leader != "0"
     status = MemberStatus(
         after_ns=_before(at_ns, timed.took_ms),
@@ -255,12 +279,16 @@ def _delay_ms(took_ms: float, connect_ms: float) -> float:
 
 def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
     scrape = parse(Scrape, observation.text)
-    at_ns = observation.received_ns
     if scrape is None:
         return None
+
+    at_ns = observation.received_ns
     report = _with_uptime(report, scrape, observation)
     version = "" if report.status is None else report.status.value.version
-    since_ns = links = links_since_ns = None
+
+    since_ns = None
+    links = None
+    links_since_ns = None
     if scrape.interval_ms is None:
         memory = replace(memory, contacts={}, link_bytes=())
         report = replace(report, contacts=None)
@@ -273,21 +301,21 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             period_ns = memory.slowdown * METRICS_PERIOD_NS
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval, period_ns))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
-    syncs = scrape.count(metrics.SYNCS)
-    snapshots = scrape.count(metrics.SNAPSHOTS)
+
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
     if round_trips:
-        known = {peer: trip for peer, trip in report.round_trips.items() if peer in names}
-        known |= {
-            peer: next_round_trip(known.get(peer), round_trips[peer], observation)
-            for peer in names
-            if peer in round_trips
-        }
-        report = replace(report, round_trips=known)
+        estimates = {peer: trip for peer, trip in report.round_trips.items() if peer in names}
+        for peer in names:
+            if peer in round_trips:
+                estimates[peer] = next_round_trip(estimates.get(peer), round_trips[peer], observation)
+        report = replace(report, round_trips=estimates)
         # Without Raft messages from a peer, a value can be an old one.
         received = scrape.by_member(metrics.RECEIVED)
         round_trips = {peer: ms for peer, ms in round_trips.items() if received.get(peer)}
+
+    syncs = scrape.count(metrics.SYNCS)
+    snapshots = scrape.count(metrics.SNAPSHOTS)
     measurement = Measurement(
         at_ns=at_ns,
         since_ns=since_ns,
@@ -309,26 +337,37 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         round_trips_ms=tuple((name, round_trips[peer]) for peer, name in names.items() if peer in round_trips),
         snapshot_ms=1000 * scrape.values.get(metrics.SNAPSHOT_SECONDS, 0) / snapshots if snapshots else None,
     )
-    return memory, with_measurement(report, replace(measurement, **metrics.fields_of(scrape)), observation)
+    measurement = replace(measurement, **metrics.fields_of(scrape))
+    return memory, with_measurement(report, measurement, observation)
 
 
 def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation) -> MemberReport:
     """Return the report with the start of the process, and without what an earlier process has reported."""
     at_ns = observation.received_ns
-    known = report.started_ns
+    old_start = report.started_ns
     started_ns = None if scrape.uptime_s is None else _before(at_ns, 1000 * scrape.uptime_s)
+
     if scrape.has_restarted:
         restart = Restart(
             after_ns=at_ns if report.measured is None else report.measured.received_ns,
-            old_uptime_ns=None if known is None else known.at_ns - known.value,
+            old_uptime_ns=None if old_start is None else old_start.at_ns - old_start.value,
             new_uptime_ns=None if started_ns is None else at_ns - started_ns,
         )
         # The metrics show a restart only after the new process has sent its first statuses.
-        own = tuple(status for status in report.statuses if status.after_ns > (started_ns or at_ns) + NS)
-        report = replace(report, statuses=own, measurements=(), data_hashes=(), started_ns=None, uptime=None)
-        report = replace(report, round_trips={}, restart=Sourced(restart, observation))
-    elif known is not None and started_ns is not None and abs(known.value - started_ns) <= _UPTIME_TOLERANCE_NS:
-        started_ns = min(known.value, at_ns)
+        cutoff_ns = (started_ns or at_ns) + NS
+        report = replace(
+            report,
+            statuses=tuple(status for status in report.statuses if status.after_ns > cutoff_ns),
+            measurements=(),
+            data_hashes=(),
+            started_ns=None,
+            uptime=None,
+            round_trips={},
+            restart=Sourced(restart, observation),
+        )
+    elif old_start is not None and started_ns is not None and abs(old_start.value - started_ns) <= _UPTIME_TOLERANCE_NS:
+        started_ns = min(old_start.value, at_ns)
+
     if started_ns is None:
         return report
     uptime = Uptime(f"{(at_ns - started_ns) // NS}s")
@@ -362,13 +401,16 @@ def _read_certificate(memory: EtcdMemory, report: MemberReport, observation: Obs
 
 
 def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
-    found = parse(DataHashResponse, observation.text)
-    revision = None if found is None else found.revision or parse(int, found.response.header.revision)
-    if found is None or revision is None or not 0 < revision <= MAX_INT64:
+    result = parse(DataHashResponse, observation.text)
+    if result is None:
         return None
-    data_hash = DataHash(str(found.response.hash), revision, found.response.compact_revision, found.comparison)
-    data_hashes = (*report.data_hashes[1 - _KEPT_DATA_HASHES :], Sourced(data_hash, observation))
-    return memory, replace(report, data_hashes=data_hashes)
+    revision = result.revision or parse(int, result.response.header.revision)
+    if revision is None or not 0 < revision <= MAX_INT64:
+        return None
+
+    data_hash = DataHash(str(result.response.hash), revision, result.response.compact_revision, result.comparison)
+    data_hashes = (*report.data_hashes, Sourced(data_hash, observation))
+    return memory, replace(report, data_hashes=data_hashes[-_KEPT_DATA_HASHES:])
 
 
 READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read)

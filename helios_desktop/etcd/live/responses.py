@@ -26,11 +26,11 @@ MEMBER_LIST: Final = "POST /v3/cluster/member/list"
 METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
-"""Not a request: a handshake shows until when the certificate is valid, in seconds since the epoch."""
+"""This source is no request: a handshake shows until when the certificate is valid, in seconds since the epoch."""
 SESSION_LIMIT: Final = "SSH session limit"
-"""Not a request: sshd has refused the session for the metrics."""
+"""This source is no request: sshd has refused the session for the metrics."""
 PACE: Final = "Polling pace"
-"""Not a request: a `ConnectionChange` in which only the slowdown is new."""
+"""This source is no request: its text is a `ConnectionChange` in which only the slowdown is new."""
 STATUS_PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 2 * NS
 _ALARM: Final = re.compile(r"(?:memberID:\s*(\d{1,20})\s+)?alarm:\s*(\w{1,100})", re.ASCII)
@@ -98,36 +98,40 @@ class MemberList(Struct, frozen=True, gc=False):
 
     def names(self) -> Mapping[str, str]:
         """Return the name of each member by its id; without a unique and safe name, the id as `etcdctl` prints it."""
-        identified = {member.id: member.node_id for member in self.members}
-        if all(identified.values()):
-            return identified
-        count = Counter(member.name for member in self.members)
-        usable = {name for name, times in count.items() if times == 1 and name and safe_name(name) == name}
-        return {
-            member.id: member.node_id or (member.name if member.name in usable else hexadecimal(member.id))
-            for member in self.members
-        }
+        names = {member.id: member.node_id for member in self.members}
+        if all(names.values()):
+            return names
+
+        name_counts = Counter(member.name for member in self.members)
+        for member in self.members:
+            if member.node_id:
+                names[member.id] = member.node_id
+            elif member.name and name_counts[member.name] == 1 and safe_name(member.name) == member.name:
+                names[member.id] = member.name
+            else:
+                names[member.id] = hexadecimal(member.id)
+        return names
 
     def identified(self, before: "MemberList") -> "MemberList":
         """Return the list with the `node_id` of each member, which stays the same while its name does.
 
         Otherwise, a leader would become another node as soon as a member with the same name is added or removed.
         """
-        known = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
-        kept = {member.id: node for member in self.members if (node := known.get((member.id, member.name)))}
+        old_ids = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
+        kept_ids = {member.id: node for member in self.members if (node := old_ids.get((member.id, member.name)))}
         names = self.names()
-        taken = set(kept.values())
-        return replace(
-            self,
-            members=tuple(
-                replace(
-                    member,
-                    node_id=kept.get(member.id)
-                    or (hexadecimal(member.id) if names[member.id] in taken else names[member.id]),
-                )
-                for member in self.members
-            ),
-        )
+        taken_ids = set(kept_ids.values())
+
+        members = []
+        for member in self.members:
+            if member.id in kept_ids:
+                node_id = kept_ids[member.id]
+            elif names[member.id] in taken_ids:
+                node_id = hexadecimal(member.id)
+            else:
+                node_id = names[member.id]
+            members.append(replace(member, node_id=node_id))
+        return replace(self, members=tuple(members))
 
 
 class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):

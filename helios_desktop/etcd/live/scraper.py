@@ -22,11 +22,11 @@ METRICS_TIMEOUT_S: Final = 3.0
 KEPT_STREAM_TIMEOUT_S: Final = 600.0
 """HTTP/1.1 cannot withdraw a request without closing the stream. So one that is kept waits for the late response."""
 MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
-"""Before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
+"""The limit applies before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
 _TOO_BIG: Final = Failure(Cause.MESSAGE_TOO_BIG, f"/metrics: more than {size_text(MAX_METRICS_BYTES)}")
 _MAX_PARTS: Final = 4_096
-"""Of one response. Go's chunks have 2 kB or more, and each takes the same time, whatever its size."""
+"""The limit per response. Go's chunks have 2 kB or more, and each takes the same time, whatever its size."""
 _GZIP: Final = 16 + zlib.MAX_WBITS
 
 _log = logging.getLogger(__name__)
@@ -46,7 +46,10 @@ class MetricsResponse(NamedTuple):
 
 
 class _Connection(asyncio.Protocol):
-    """HTTP/1.1 on a stream of a route. aiohttp has no public way to use a stream that it has not opened itself."""
+    """HTTP/1.1 on a stream of a route."""
+
+    # WORKAROUND(aiohttp 3.14): it has no public way to use a stream that it has not opened itself.
+    # Remove this class when there is such a way.
 
     def __init__(self) -> None:
         self._http = h11.Connection(h11.CLIENT)
@@ -83,10 +86,14 @@ class _Connection(asyncio.Protocol):
         """Return the headers and the inflated body. Raises `CallError`, OSError, and the errors of h11 and zlib."""
         if self._transport is None:
             raise ConnectionResetError
-        asked = [("Host", f"localhost:{port}"), ("User-Agent", "helios-desktop"), ("Accept-Encoding", "gzip")]
-        request = self._http.send(h11.Request(method="GET", target="/metrics", headers=asked))
+
+        request_headers = [("Host", f"localhost:{port}"), ("User-Agent", "helios-desktop"), ("Accept-Encoding", "gzip")]
+        request = self._http.send(h11.Request(method="GET", target="/metrics", headers=request_headers))
         self._transport.write(request + self._http.send(h11.EndOfMessage()))
-        self._bytes, headers, body = 0, {}, bytearray()
+
+        self._bytes = 0
+        headers = {}
+        body = bytearray()
         for _part in range(_MAX_PARTS):
             while (event := self._http.next_event()) is h11.NEED_DATA:
                 self._has_data.clear()
@@ -172,9 +179,11 @@ class Scraper:
         finally:
             if not self._connection.is_idle:
                 self._connection.close()
+
         took_s = time.perf_counter() - since_s
         if took_s > METRICS_TIMEOUT_S and self.port is not None:
             raise CallError(_TIMED_OUT)
+
         try:
             metrics = read_metrics(body.decode(errors="replace"), member_id)
         except ValueError as error:

@@ -73,7 +73,7 @@ MEASURE_PERIOD_NS: Final = 10 * NS
 FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
 MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
 """If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
-_PASSING: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED, Cause.SSH_UNREACHABLE})
+_TEMPORARY_CAUSES: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED, Cause.SSH_UNREACHABLE})
 _MAY_BE_TUNNEL: Final = frozenset({Cause.REFUSED, Cause.UNREACHABLE, Cause.NO_RESPONSE})
 _MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
 
@@ -81,7 +81,7 @@ _log = logging.getLogger(__name__)
 
 
 class _Link:
-    """All that is connected to one address."""
+    """The route to one address, and the clients that use it."""
 
     def __init__(self, endpoint: Endpoint, may_try: Callable[[], bool]) -> None:
         self.route = open_route(endpoint)
@@ -106,11 +106,13 @@ class EtcdSession:
         self._on_observation = options.on_observation
         self._options = options
         self._earlier = options.earlier
-        """None as soon as the server has proved to be of that cluster."""
+        """The member that had this address before; None once the server has proved to be of the same cluster."""
+
         self._now_ns = options.now_ns
         self._pace = options.pace
         self._slowdown = options.pace.promised
-        """As the fold knows it."""
+        """The slowdown that was last announced to the fold."""
+
         self._epoch = options.epoch
         self._phase = Phase.IDLE
         self._cause = Cause.NONE
@@ -119,6 +121,7 @@ class EtcdSession:
         """Whether the last request for a status got a response."""
         self._is_prepared = False
         self._tool: ToolAccess | None = None
+
         self._member_id = member_behind(endpoint.address)
         """The ID of the member that responded last, "" before that."""
         self._is_behind_front = bool(self._member_id)
@@ -127,6 +130,7 @@ class EtcdSession:
         self._listed_at: StatusResponse | None = None
         """The status before `_members` was read; None if the list can change without an entry in the log."""
         self._unlisted_polls = 0
+
         self._metrics: Metrics | None = None
         self._metrics_ns = 0
         """When `_metrics` arrived."""
@@ -134,11 +138,13 @@ class EtcdSession:
         """When a request for metrics last got a response, even if it was not observed."""
         self._next_metrics_ns = 0
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
+
         self._certificate = CertificateWatch(self._name, self._now_ns)
         self._connect_ms: float | None = None
         self._measured_ns = 0
         self._link: _Link | None = None
         self._log_watch = LogWatch(self._now_ns, partial(self._emit, LOG_END))
+
         self._is_settled = asyncio.Event()
         """Set after each status but the first of a connection: other servers that the user named may be members."""
         self._is_stopping = False
@@ -149,6 +155,7 @@ class EtcdSession:
         """Poll until cancelled or stopped."""
         if self._phase is Phase.IDLE:
             self._announce(Phase.CONNECTING)
+
         while not self._is_stopping:
             async with contextlib.aclosing(_Link(self._endpoint, self._options.may_try)) as link:
                 self._link = link
@@ -169,6 +176,8 @@ class EtcdSession:
         """Return when the user disconnects, so that no login or question outlasts that."""
         await self._was_closed.wait()
         self._was_closed.clear()
+
+    # Requests from the monitor
 
     async def read_position(self) -> DataPosition:
         """Return how far the member's data is. Raises `CallError`."""
@@ -212,6 +221,8 @@ class EtcdSession:
         self.disconnect()
         self._wake_up.set()
 
+    # Timing
+
     @property
     def _is_polling(self) -> bool:
         return self._phase not in (Phase.CLOSED, Phase.REJECTED)
@@ -235,11 +246,15 @@ class EtcdSession:
                     source=PACE,
                 )
             )
+
         period_ns *= self._pace.slowdown
-        return (period_ns - (self._now_ns() - self._options.phase_ns - offset_ns) % period_ns) / NS
+        elapsed_ns = (self._now_ns() - self._options.phase_ns - offset_ns) % period_ns
+        return (period_ns - elapsed_ns) / NS
 
     def _ms_since(self, since_ns: int) -> float:
         return round((self._now_ns() - since_ns) / 1e6, 1)
+
+    # The status
 
     async def _poll_statuses(self, link: _Link) -> None:
         while not self._is_stopping:
@@ -255,18 +270,21 @@ class EtcdSession:
 
     async def _wait_for_next_status(self) -> None:
         self._wake_up.clear()
-        await wait_at_most(0 if self._is_stopping else self._schedule_poll(STATUS_PERIOD_NS), self._wake_up.wait())
+        wait_s = 0 if self._is_stopping else self._schedule_poll(STATUS_PERIOD_NS)
+        await wait_at_most(wait_s, self._wake_up.wait())
 
     async def _poll_status(self, link: _Link) -> None:
-        had_status, self._has_status = self._has_status, False
+        had_status = self._has_status
+        self._has_status = False
         text, took_ms = await self._read_status(link)
         status = None if text is None else _parsed_status(text)
-        is_first = self._phase is not Phase.LIVE
         if status is not None:
             if self._earlier is not None and hexadecimal(status.header.cluster_id) != self._earlier.cluster_id:
                 raise CallError(Failure(Cause.OTHER_CLUSTER, "its cluster ID is another one"))
             self._earlier = None
             self._member_id = status.header.member_id
+
+        is_first = self._phase is not Phase.LIVE
         if is_first:
             # Each connection begins with the member list, which has the names.
             since_ns = self._now_ns()
@@ -279,15 +297,18 @@ class EtcdSession:
             self._announce(Phase.LIVE)
             self._observe(MEMBER_LIST, members)
             took_ms += self._ms_since(since_ns)
+
         response = "" if text is None else f',"response":{text}'
         network = "" if self._connect_ms is None else f',"connect_ms":{self._connect_ms}'
         self._observe(STATUS, f'{{"took_ms":{round(took_ms, 1)}{network}{response}}}')
         self._has_status = status is not None
         self._note_for_log(Cause.NONE if self._has_status else Cause.STATUS_TIMED_OUT)
+
         if not is_first:
             self._observe(MEMBER_LIST, await self._read_members(link, status))
         if had_status or status is None:
             self._is_settled.set()
+
         is_slow = took_ms > SLOW_MS + 2 * (self._connect_ms or 0)
         if is_slow and self._now_ns() - self._measured_ns > MEASURE_PERIOD_NS:
             await self._probe(link)
@@ -295,9 +316,10 @@ class EtcdSession:
             self._observe(CERTIFICATE, await self._certificate.read_if_due(link.route))
 
     async def _confirm_earlier_member(self, link: _Link) -> None:
-        """Raise `CallError` unless the metrics name the member that had this address. Nothing else needs no login."""
+        """Raise `CallError` unless the metrics name the member that had this address. Only metrics need no login."""
         if self._earlier is None:
             return
+
         scraper = Scraper(link.route)
         try:
             await scraper.read(self._earlier.member_id)
@@ -312,7 +334,8 @@ class EtcdSession:
             text, took_s = await read_from(link.client, call, self._member_id)
             return text, 1000 * took_s
         since_ns = self._now_ns()
-        return await link.client.read(call, timeout_s), self._ms_since(since_ns)
+        text = await link.client.read(call, timeout_s)
+        return text, self._ms_since(since_ns)
 
     async def _read_status(self, link: _Link) -> tuple[str | None, float]:
         """Return a status as `_call` does; None if it timed out although the metrics respond."""
@@ -327,7 +350,8 @@ class EtcdSession:
                 probing = asyncio.create_task(self._probe(link))
                 try:
                     await asyncio.wait({reading})
-                    connect_failure = await probing if reading.exception() else None
+                    if reading.exception():
+                        connect_failure = await probing
                 finally:
                     probing.cancel()
             return await reading
@@ -339,7 +363,8 @@ class EtcdSession:
                 raise
             if self._do_metrics_respond:
                 return None, self._ms_since(since_ns)
-            raise CallError(connect_failure or await self._probe(link) or error.failure) from None
+            connect_failure = connect_failure or await self._probe(link)
+            raise CallError(connect_failure or error.failure) from None
         finally:
             if reading.cancel():  # if this task was cancelled itself
                 await asyncio.gather(reading, return_exceptions=True)
@@ -357,8 +382,11 @@ class EtcdSession:
             return None if self._is_behind_front else error.failure
         if took_s is None:
             return None
+
         self._connect_ms = round(1000 * took_s, 1)
         return Failure(Cause.NO_RESPONSE, f"{self._endpoint.address.name}: no response in time")
+
+    # The metrics
 
     async def _poll_metrics(self, link: _Link) -> None:
         while True:
@@ -368,11 +396,17 @@ class EtcdSession:
                 await self._read_metrics(link)
 
     async def _read_metrics(self, link: _Link) -> None:
+        # After a failure, another member may run at this address.
+        is_same_member = self._phase is Phase.LIVE or self._is_behind_front
+        if self._earlier is not None:
+            expected_id = self._earlier.member_id
+        elif is_same_member:
+            expected_id = hexadecimal(self._member_id)
+        else:
+            expected_id = ""
+
         try:
-            # After a failure, another member may run at this address.
-            is_same_member = self._phase is Phase.LIVE or self._is_behind_front
-            member_id = hexadecimal(self._member_id) if is_same_member else ""
-            response = await link.scraper.read(member_id if self._earlier is None else self._earlier.member_id)
+            response = await link.scraper.read(expected_id)
         except CallError as error:
             if self._has_status and error.failure.cause is not Cause.TIMEOUT:
                 _log.info("%s: no metrics (%s)", self._name, error)
@@ -382,6 +416,7 @@ class EtcdSession:
                 self._next_metrics_ns = self._now_ns() + self._search_pause_ns
                 self._search_pause_ns = min(2 * self._search_pause_ns, MAX_SEARCH_PAUSE_NS)
             return
+
         self._responded_ns = self._now_ns()
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
         if self._phase is Phase.LIVE and is_same_member:
@@ -390,8 +425,11 @@ class EtcdSession:
             scrape = scrape_of(
                 self._metrics, response.metrics, took_ms=took_ms, interval_ms=interval_ms, now_s=response.time_s
             )
-            self._metrics, self._metrics_ns = response.metrics, self._responded_ns
+            self._metrics = response.metrics
+            self._metrics_ns = self._responded_ns
             self._observe(METRICS, msgspec.json.encode(scrape).decode())
+
+    # The member list
 
     async def _read_first_members(self, link: _Link, status: StatusResponse | None) -> str:
         """Return the member list at the beginning of a connection, and find out whether the address is a front."""
@@ -399,9 +437,11 @@ class EtcdSession:
         self._next_metrics_ns = 0
         self._certificate.make_due()
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
+
         members = await self._read_members(link, status)
         if status is None or self._is_behind_front or link.finder.is_own_address(self._members, self._member_id):
             return members
+
         self._is_behind_front = await link.finder.is_front(link.client)
         if not self._is_behind_front:
             return members
@@ -411,24 +451,28 @@ class EtcdSession:
     async def _read_members(self, link: _Link, status: StatusResponse | None) -> str:
         """Return the member list if it has changed, otherwise ""."""
         if status is not None and status.is_learner:
-            return ""  # it refuses this call
+            return ""  # a learner refuses this call
+
         self._unlisted_polls += 1
         is_due = status is not None and may_list_differ(self._listed_at, status, self._unlisted_polls)
         if self._members_text is not None and not is_due:
             return ""
+
         try:
             text, _took_ms = await self._call(link, Call.MEMBER_LIST, PROBE_TIMEOUT_S)
         except CallError as error:
-            if (self._phase is Phase.LIVE or status is None) and error.failure.cause in _PASSING:
+            if (self._phase is Phase.LIVE or status is None) and error.failure.cause in _TEMPORARY_CAUSES:
                 return ""  # the next status shows whether the member is lost
             raise
+
         self._listed_at = status
         self._unlisted_polls = 0
         if status is not None and not sender_of(text):
-            # What has been seen changes without an entry in the log. Only the first session knows it.
+            # The list of the members seen so far changes without an entry in the log. Only the first session has it.
             self._listed_at = None
             text = "" if member_behind(self._endpoint.address) else list_of_seen(status, link.finder.seen)
         self._members = parse(MemberList, text) or MemberList()
+
         # The header has the term, which changes; only the members matter.
         members = text.partition('"members"')[2]
         is_new = members != self._members_text
@@ -442,25 +486,32 @@ class EtcdSession:
             self._is_settled.clear()
             if member_behind(self._endpoint.address) or not self._members.members:
                 continue
+
             own_id = self._member_id or self._members.header.member_id
-            found = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
-            names = self._members.names()
-            if found and self._phase is Phase.LIVE:
-                self._options.on_members(
-                    {names.get(member_id) or hexadecimal(member_id): address for member_id, address in found.items()}
-                )
+            addresses = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
+            if addresses and self._phase is Phase.LIVE:
+                names = self._members.names()
+                addresses_by_name = {
+                    names.get(member_id) or hexadecimal(member_id): address for member_id, address in addresses.items()
+                }
+                self._options.on_members(addresses_by_name)
+
             if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
                 self._endpoint = replace(self._endpoint, address=own_address)
                 self._is_behind_front = False
                 return
 
+    # Reporting
+
     def _on_failure(self, failure: Failure) -> None:
         if not self._is_polling:
             return  # it was disconnected while the request was running
+
         member = self._members.find(self._member_id)
-        if failure.cause in _MAY_BE_TUNNEL and member is not None and not self._is_behind_front:
-            is_tunnel = is_forwarded(self._endpoint.address, member)
-            failure = replace(failure, diagnosis=Diagnosis.FORWARDED_PORT if is_tunnel else failure.diagnosis)
+        may_be_tunnel = failure.cause in _MAY_BE_TUNNEL and not self._is_behind_front
+        if may_be_tunnel and member is not None and is_forwarded(self._endpoint.address, member):
+            failure = replace(failure, diagnosis=Diagnosis.FORWARDED_PORT)
+
         # If the address has worked, it is not wrong: one odd response must not end the polling.
         is_odd = failure.cause is Cause.NOT_FOUND and self._has_worked
         is_final = needs_user(failure.cause, has_worked=self._has_worked) and not is_odd
@@ -468,10 +519,10 @@ class EtcdSession:
         self._note_for_log(failure.cause)
 
     def _note_for_log(self, cause: Cause) -> None:
-        member = self._members.find(self._member_id)
         if cause is Cause.NONE:
             self._log_watch.on_status()
         elif not self._is_behind_front:
+            member = self._members.find(self._member_id)
             self._log_watch.on_failure(cause, "" if member is None else member.name)
 
     def _observe(self, source: str, text: str) -> None:
@@ -497,18 +548,18 @@ class EtcdSession:
             return
         self._phase = phase
         self._cause = failure.cause
+
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
         outcome = "failed, and is retried" if phase is Phase.BACKOFF else phase
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
-        attempt = int(phase is Phase.BACKOFF)
-        node = None if self._has_worked else self._options.node
+
         change = ConnectionChange(
             phase,
             failure.cause,
             failure.detail,
-            attempt=attempt,
+            attempt=1 if phase is Phase.BACKOFF else 0,
             source="etcd",
-            node=node,
+            node=None if self._has_worked else self._options.node,
             slowdown=self._slowdown,
             tool=self._tool,
             diagnosis=failure.diagnosis,

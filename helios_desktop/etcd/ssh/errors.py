@@ -38,8 +38,10 @@ _SUDO_ERRORS: Final = {
 
 def last_line(errors: str) -> str:
     """Return the last message, as the detail of a failure."""
-    lines = (line for line in reversed(errors.splitlines()) if line.strip() and not line.startswith("debug"))
-    return detail_of(next(lines, ""))
+    for line in reversed(errors.splitlines()):
+        if line.strip() and not line.startswith("debug"):
+            return detail_of(line)
+    return ""
 
 
 def login_failure(errors: str, exit_code: int | None) -> Failure:

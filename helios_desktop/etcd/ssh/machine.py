@@ -25,7 +25,7 @@ from helios_system.tasks import run_until_first_end, uninterrupted
 
 CONNECT_TIMEOUT_S: Final = 5
 LOGIN_TIMEOUT_S: Final = 30.0
-"""For each step of a login. The time for questions does not count."""
+"""The time limit for each step of a login. The time for questions does not count."""
 _STABLE_S: Final = 120.0
 _KEEP_SECRETS_S: Final = 10.0
 """A check goes through the machines one after the other."""
@@ -50,7 +50,9 @@ class Attempts:
         """Without a user, failures that need the user are retried after a long time."""
         self.failure: Failure | None = None
         self._user_pause_s = math.inf if has_user else MAX_LOGIN_RETRY_S
-        self._first_s = self._last_s = self._retry_s = -math.inf
+        self._first_s = -math.inf
+        self._last_s = -math.inf
+        self._retry_s = -math.inf
 
     @property
     def is_due(self) -> bool:
@@ -236,7 +238,8 @@ class SshMachine:
 
     async def _start_own_master(self, conversation: Conversation) -> Master:
         questions: asyncio.Queue[SshQuestion] = asyncio.Queue()
-        is_waiting = needs_codes = False
+        is_waiting = False
+        needs_codes = False
 
         async def answer() -> None:
             nonlocal is_waiting, needs_codes
@@ -320,7 +323,8 @@ class SshMachine:
 
     async def close(self) -> None:
         """End the present login."""
-        master, self._master = self._master, None
+        master = self._master
+        self._master = None
         if master is not None:
             await master.close()
 

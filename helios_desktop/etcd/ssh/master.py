@@ -210,19 +210,21 @@ class Master:
             password: The password for sudo; None runs `sudo -n`. It is sent at most once, and only if sudo asks, so the
                 script never gets it.
         """
-        sudo = ("sudo", "-n") if password is None else ("sudo", "-S", "-k", "-p", SUDO_PROMPT)
-        bash = ("bash", "-c", f"echo {self._marker}; {script}", "helios-desktop", *arguments)
-        command = shlex.join(("env", "LC_ALL=C", *(sudo if as_root else ()), *bash))
-        channel = await self._start_channel("-oLogLevel=INFO", "--", "master", command)
+        words = ["env", "LC_ALL=C"]
+        if as_root:
+            words += ["sudo", "-n"] if password is None else ["sudo", "-S", "-k", "-p", SUDO_PROMPT]
+        words += ["bash", "-c", f"echo {self._marker}; {script}", "helios-desktop", *arguments]
+        channel = await self._start_channel("-oLogLevel=INFO", "--", "master", shlex.join(words))
         prompts = 0
 
         def answer() -> None:
             nonlocal prompts
-            before, prompts = prompts, channel.process.errors.count(SUDO_PROMPT)
+            old_prompts = prompts
+            prompts = channel.process.errors.count(SUDO_PROMPT)
             with contextlib.suppress(OSError):
                 if prompts > 1:
                     channel.socket.shutdown(socket.SHUT_WR)
-                elif prompts > before and password is not None:
+                elif prompts > old_prompts and password is not None:
                     channel.socket.send(secret_line(password))
 
         channel.process.on_change = answer

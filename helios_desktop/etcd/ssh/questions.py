@@ -90,6 +90,7 @@ class Conversation:
             raise CallError(Failure(Cause.SSH_DENIED, detail, diagnosis=Diagnosis.SSH_NEEDS_ANSWER))
         if not self.has_turn:
             self.has_turn = await questions.turn.acquire()
+
         answer = None
         if self._askers.get(secrets) == asker:
             questions.forget(secrets)
@@ -97,12 +98,14 @@ class Conversation:
             answer = self._given[secrets]
         else:
             answer = next((questions.known[secret] for secret in secrets if secret in questions.known), None)
+
         if answer is None and questions.declined.isdisjoint(secrets):
             lines = (detail_of(line, 500) for line in text.strip().splitlines())
             answer = await questions.ask(Question(self._host, "\n".join(lines), is_secret))
         if answer is None:
             questions.declined.update(secrets)
             raise CallError(Failure(Cause.SSH_CANCELLED))
+
         if secrets:
             self._given[secrets] = answer
             self._askers[secrets] = asker

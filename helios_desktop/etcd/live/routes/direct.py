@@ -84,19 +84,19 @@ class DirectRoute:
     def metrics_ports(self) -> Sequence[Address]:
         """Return the port that the user has set, or else the client port and the metrics ports of all distributions."""
         address = self._address
-        chosen = self._endpoint.metrics_port
+        user_port = self._endpoint.metrics_port
+        ports = METRICS_PORTS
+        if user_port:
+            ports = (MetricsPort(user_port, is_encrypted=True), MetricsPort(user_port, is_encrypted=False))
+        if not address.is_encrypted:
+            ports = tuple(port for port in ports if not port.is_encrypted)
+
         host = "localhost" if address.is_socket else address.host
-        ports = (
-            (MetricsPort(chosen, is_encrypted=True), MetricsPort(chosen, is_encrypted=False))
-            if chosen
-            else METRICS_PORTS
-        )
         others = [
             Address("https" if is_encrypted else "http", host, port, source=address.source)
             for port, is_encrypted in ports
-            if address.is_encrypted or not is_encrypted
         ]
-        return others if chosen else (address, *others)
+        return others if user_port else (address, *others)
 
     async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> DirectStream:
         """See `Route`."""
@@ -172,11 +172,10 @@ class DirectRoute:
         """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
         peers = _addresses(member.peer_urls)
         is_local = self._address.is_loopback and bool(peers) and all(peer.is_loopback for peer in peers)
-        return [
-            address
-            for address in _addresses(member.client_urls)
-            if address.is_encrypted is self._address.is_encrypted and (is_local or not address.is_socket)
-        ]
+        addresses = _addresses(member.client_urls)
+        if not is_local:
+            addresses = [address for address in addresses if not address.is_socket]
+        return [address for address in addresses if address.is_encrypted is self._address.is_encrypted]
 
     def tool_access(self) -> ToolAccess:
         """See `Route`."""
@@ -212,11 +211,15 @@ def is_forwarded(address: Address, member: Member) -> bool:
         return False
     if all(client.port != address.port for client in clients):
         return True
+
     # Wherever a member runs, it can advertise loopback.
     hosts = [url for url in (*clients, *_addresses(member.peer_urls)) if not url.is_loopback]
     hosts = [url for url in hosts if url.host not in WILDCARD_HOSTS]
+    if not hosts:
+        return False
+
     own_name = socket.gethostname().partition(".")[0]
-    is_here = not hosts or any(_is_this_machine(url) or url.host.partition(".")[0] == own_name for url in hosts)
+    is_here = any(_is_this_machine(url) or url.host.partition(".")[0] == own_name for url in hosts)
     return address.is_loopback and not is_here
 
 

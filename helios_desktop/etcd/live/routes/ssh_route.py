@@ -53,9 +53,12 @@ class _Port:
         waited_s = time.monotonic() - self.last_s
         if self.streams or waited_s > _FORGET_STREAMS_S:
             self.count = 0
-        if self.count >= _FREE_STREAMS and waited_s < min(MAX_BACKOFF_S, 2 ** min(self.count - 1, 10)):
+
+        pause_s = min(MAX_BACKOFF_S, 2 ** min(self.count - 1, 10))
+        if self.count >= _FREE_STREAMS and waited_s < pause_s:
             raise CallError(self.failure)
-        self.count, self.last_s = self.count + 1, time.monotonic()
+        self.count += 1
+        self.last_s = time.monotonic()
 
 
 @dataclass
@@ -76,8 +79,9 @@ class SshStream:
         is_new = time.monotonic() - self.opened_s < _NEW_STREAM_S
         try:
             self.port.failure = await self._find_cause(error, is_new=is_new) or _CLOSED
-        except CallError as ended:
-            self.port.failure = ended.failure
+        except CallError as call_error:
+            self.port.failure = call_error.failure
+
         if not is_new and self.port.failure.cause is not Cause.TLS:
             self.port.count = 0
         return self.port.failure
@@ -105,12 +109,14 @@ class SshRoute:
         self._address = endpoint.address
         self._target, self._target_port = endpoint.address.ssh_target
         self._has_own_files = bool(endpoint.tls.ca_file or endpoint.tls.cert_file)
+
         self._machines = SshMachines.acquire(endpoint, self)
-        self._named = self._machines.use(self, self._address)
+        self._named_machine = self._machines.use(self, self._address)
         self._own: SshMachine | None = None
         """The member's machine, once it has been looked for."""
         self._has_own_worked = False
-        self._located: Address | None = None
+
+        self._client_address: Address | None = None
         """Where the client port was found last."""
         self._is_down = False
         self._inspections: defaultdict[SshMachine, Attempts] = defaultdict(
@@ -129,6 +135,8 @@ class SshRoute:
         """Why the last login to the member's own machine has failed; None if it has not."""
         return None if self._own is None else self._own.logins.failure
 
+    # Logging in
+
     async def prepare(self) -> None:
         """Log in and find the certificates, unless that is done."""
         async with self._preparing:
@@ -136,12 +144,15 @@ class SshRoute:
             if site is not None and site.master.failure is None:
                 if not self._is_down or (site.is_local and site.distribution is not None):
                     return
+
                 # If the member has started, its machine may have, too; or it may have just been installed.
                 # The way through another machine may never work, so a refused login is repeated when it is due.
-                if not (self._own is not None and _is_final(self.own_failure) and self._own.logins.is_due):
+                is_retry_due = self._own is not None and _is_final(self.own_failure) and self._own.logins.is_due
+                if not is_retry_due:
                     await self.locate()
                 if self._own is not None and not _is_final(self.own_failure):
                     self._own.logins.reset()
+
             self._site = None
             self._site = await self._choose_site()
 
@@ -149,19 +160,21 @@ class SshRoute:
         """See `Route`."""
         self._inspections.clear()
         self._ports.clear()
-        for machine in (self._named, self._own or self._named):
+        for machine in (self._named_machine, self._own or self._named_machine):
             machine.retry_now()
 
     def skip_backoff(self) -> None:
         """See `Route`."""
         self._ports.clear()
-        for attempts in (*self._inspections.values(), self._named.logins, (self._own or self._named).logins):
+        own = self._own or self._named_machine
+        for attempts in (*self._inspections.values(), self._named_machine.logins, own.logins):
             if not _is_final(attempts.failure):
                 attempts.reset()
 
     async def log_in(self) -> SshMachine:
         """Log in to the member's machine, or to another one if that has never worked. Return which it is."""
-        own = self._own = self._own or await self._find_own_machine()
+        own = self._own or await self._find_own_machine()
+        self._own = own
         try:
             await own.log_in()
         except CallError as error:
@@ -170,7 +183,7 @@ class SshRoute:
 
     async def _find_own_machine(self) -> SshMachine:
         if not self._target or Address("http", self._target, 0).is_loopback:
-            return self._named
+            return self._named_machine
         for machine in list(self._machines):
             with contextlib.suppress(CallError):
                 if machine.master is not None and not machine.peer and await machine.has_address(self._target):
@@ -180,12 +193,13 @@ class SshRoute:
     async def _log_in_elsewhere(self, own: SshMachine, failure: Failure) -> SshMachine:
         if self._has_own_worked or not own.peer:
             raise CallError(failure)
+
         others = [
             machine
             for machine in self._machines
             if machine.master is not None and machine.has_served and machine is not own
         ]
-        other = self._named if self._named in others or not others else others[0]
+        other = others[0] if others and self._named_machine not in others else self._named_machine
         try:
             await self._machines.use(self, other.address, other.peer).log_in()
         except CallError as error:
@@ -200,7 +214,9 @@ class SshRoute:
             if machine is not self._own:
                 raise
             site = await self._inspect(await self._log_in_elsewhere(machine, error.failure))
-        self._has_own_worked |= site.machine is self._own
+
+        if site.machine is self._own:
+            self._has_own_worked = True
         site.machine.has_served = True
         return site
 
@@ -217,6 +233,8 @@ class SshRoute:
             raise CallError(Failure(Cause.SSH_UNREACHABLE, "not logged in"))
         return self._site
 
+    # Ports and streams
+
     async def locate(self) -> Address:
         """Return where the machine reaches the client port. Raises `CallError` if nothing listens there."""
         site = self.prepared_site()
@@ -226,13 +244,14 @@ class SshRoute:
             self._is_down = True
             self._ports.clear()
             raise CallError(self._absence(site, error.failure)) from None
+
         self._is_down = False
-        self._located = address
+        self._client_address = address
         return address
 
     def _absence(self, site: Site, failure: Failure) -> Failure:
-        """A refusal counts as a stopped member. That is wrong if there never was one at this address."""
-        if failure.cause is not Cause.REFUSED or self._located is not None:
+        """Return why the port is closed. A refusal means a stopped member, unless there never was a member here."""
+        if failure.cause is not Cause.REFUSED or self._client_address is not None:
             return failure
         if not site.is_local:
             detail = f"no login to {self._target}, and {site.machine.name} cannot connect to its port {self.port}"
@@ -252,13 +271,18 @@ class SshRoute:
 
     def metrics_ports(self) -> Sequence[Address]:
         """Return the ports of the distribution before the client port, which may serve only gRPC."""
-        client = MetricsPort(self.port, self.is_encrypted)
-        distribution = None if self._site is None else self._site.distribution
-        ports = (client, *METRICS_PORTS) if distribution is None else (*distribution.metrics, client)
-        if given := self._endpoint.metrics_port:
-            ports = (MetricsPort(given, is_encrypted=False), MetricsPort(given, is_encrypted=True))
+        client_port = MetricsPort(self.port, self.is_encrypted)
+        if user_port := self._endpoint.metrics_port:
+            ports = [MetricsPort(user_port, is_encrypted=False), MetricsPort(user_port, is_encrypted=True)]
+        elif self._site is not None and self._site.distribution is not None:
+            ports = [*self._site.distribution.metrics, client_port]
+        else:
+            ports = [client_port, *METRICS_PORTS]
+        if not self.is_encrypted:
+            ports = [port for port in ports if not port.is_encrypted]
+
         host = self._target or self._address.host
-        return [Address("https" if tls else "http", host, port) for port, tls in ports if self.is_encrypted or not tls]
+        return [Address("https" if is_encrypted else "http", host, port) for port, is_encrypted in ports]
 
     async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> SshStream:
         """See `Route`."""
@@ -271,12 +295,16 @@ class SshRoute:
         tls = self._endpoint.tls
         port = self._ports[address.port]
         port.count_stream()
+
+        context = None
         try:
             if alpn and site.distribution is not None:
-                context, channel = None, await site.open_tls(site.distribution, address, alpn, tls)
+                channel = await site.open_tls(site.distribution, address, alpn, tls)
             else:
-                address = replace(address, scheme="https") if alpn else address
-                context, channel = tls.context(alpn) if alpn else None, await site.open_plain(address)
+                if alpn:
+                    address = replace(address, scheme="https")
+                    context = tls.context(alpn)
+                channel = await site.open_plain(address)
             transport, _protocol = await asyncio.get_running_loop().create_connection(
                 lambda: protocol,
                 sock=channel.socket,
@@ -284,7 +312,7 @@ class SshRoute:
                 server_hostname=tls.name_of(address) if context else None,
             )
         except PasswordNeededError:
-            self._site = None  # the next `prepare` asks
+            self._site = None  # the next `prepare` asks for the password
             raise CallError(Failure(Cause.SSH_UNREACHABLE, "sudo needs another password")) from None
         except CONNECT_ERRORS as error:
             port.failure = rejection(error, address, tls) or failure_of_error(error, address)
@@ -292,9 +320,13 @@ class SshRoute:
         except CallError as error:
             port.failure = error.failure
             raise
-        is_safe = bool(alpn) or site.is_local or self._endpoint.allows_plain_text
-        port.streams.append(SshStream(site, port, address, tls, channel, transport, is_safe))
-        return port.streams[-1]
+
+        may_carry_secrets = bool(alpn) or site.is_local or self._endpoint.allows_plain_text
+        stream = SshStream(site, port, address, tls, channel, transport, may_carry_secrets)
+        port.streams.append(stream)
+        return stream
+
+    # Information about the member
 
     async def measure_connect(self, timeout_s: float) -> float | None:
         """Return the round trip to the machine's shell; through another machine, including a handshake from there."""
@@ -305,6 +337,7 @@ class SshRoute:
             return None  # a slow sudo is not a frozen member
         if site.is_local:
             return time.perf_counter() - since_s
+
         streams = [stream for port in self._ports.values() for stream in port.streams]
         try:
             await self.locate()
@@ -337,10 +370,11 @@ class SshRoute:
         peers = _locations(member.peer_urls)
         if not clients:
             return ()
-        client = min(clients, key=lambda address: address.host not in {peer.host for peer in peers})
-        target = replace(
-            client, host=next((address.host for address in (*peers, client) if not address.is_loopback), client.host)
-        )
+
+        peer_hosts = {peer.host for peer in peers}
+        client = next((address for address in clients if address.host in peer_hosts), clients[0])
+        host = next((peer.host for peer in peers if not peer.is_loopback), client.host)
+        target = replace(client, host=host)
         try:
             return (replace(self._address, path=f"/{target.host_and_port}"),)
         except AddressError:
@@ -349,15 +383,19 @@ class SshRoute:
     def tool_access(self) -> ToolAccess:
         """Return how `etcdctl` runs on the member's machine: without options if the certificates are local."""
         site = self._site
-        address = self._located
+        address = self._client_address
         if site is None or address is None:
             return ToolAccess()
+
         options = {}
         if not self._has_own_files:
-            found = site.distribution
-            files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
-            address = replace(address, scheme="https") if self.is_encrypted else address
+            files = ("", "", "")
+            if distribution := site.distribution:
+                files = (distribution.ca_file, distribution.cert_file, distribution.key_file)
+            if self.is_encrypted:
+                address = replace(address, scheme="https")
             options = etcdctl_options(address, *files, skips_verify=self._endpoint.tls.skips_verify)
+
         host, settings = site.machine.for_user
         return ToolAccess(options, host, site.needs_sudo, settings, site.is_local)
 
@@ -371,10 +409,10 @@ def _is_final(failure: Failure | None) -> bool:
 
 
 def _locations(urls: Sequence[str]) -> list[Address]:
-    found = []
+    addresses = []
     for scheme, host_and_port in map(split_url, urls):
         with contextlib.suppress(AddressError):
             host, port, _path = split_location(host_and_port)
             if scheme in {"http", "https"}:
-                found.append(Address("http", "127.0.0.1" if host in WILDCARD_HOSTS else host, port or DEFAULT_PORT))
-    return found
+                addresses.append(Address("http", "127.0.0.1" if host in WILDCARD_HOSTS else host, port or DEFAULT_PORT))
+    return addresses

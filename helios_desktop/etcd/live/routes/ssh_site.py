@@ -81,12 +81,13 @@ class Site:
             self._require("bash", "openssl")
             lines = await self.machine.run_as_root(self.master, _FIND_FILES, *files)
             self.needs_sudo = True
-        found = _distributions_in(lines)
-        # An earlier installation can have left its files.
-        running = [
-            distribution for distribution in found[:3] if len(found) > 1 and await self._listeners(distribution.port)
-        ]
-        self.distribution = next(iter(running or found), None)
+
+        candidates = _distributions_in(lines)
+        if len(candidates) > 1:
+            # An earlier installation can have left its files.
+            running = [distribution for distribution in candidates[:3] if await self._listeners(distribution.port)]
+            candidates = running or candidates
+        self.distribution = candidates[0] if candidates else None
         if self.distribution is not None:
             self._require("bash", "openssl")
 
@@ -145,7 +146,8 @@ class Site:
         if not tls.skips_verify:
             arguments.append("-verify_return_error")
             # SSH has identified the machine itself. Which of its addresses the certificate lists does not matter.
-            if name := tls.server_name or ("" if self.is_local else address.host):
+            default_name = "" if self.is_local else address.host
+            if name := tls.server_name or default_name:
                 arguments += ["-verify_ip" if is_ip(name) else "-verify_hostname", name]
         return await self._open_with_rights(_OPENSSL, *arguments)
 
@@ -214,13 +216,19 @@ async def inspect_site(machine: SshMachine, target: str) -> Site:
 
 
 def _distributions_in(lines: list[str]) -> list[Distribution]:
-    found = []
+    distributions = []
     for match in filter(None, map(_FOUND.fullmatch, lines)):
-        for distribution in DISTRIBUTIONS[int(match[1]) :][:1]:
-            before, _star, after = distribution.key_file.partition("*")
-            name = match[2].removeprefix(before).removesuffix(after)
-            found.append(distribution._replace(cert_file=distribution.cert_file.replace("*", name), key_file=match[2]))
-    return found
+        index = int(match[1])
+        key_file = match[2]
+        if index >= len(DISTRIBUTIONS):
+            continue
+
+        distribution = DISTRIBUTIONS[index]
+        prefix, _star, suffix = distribution.key_file.partition("*")
+        name = key_file.removeprefix(prefix).removesuffix(suffix)
+        cert_file = distribution.cert_file.replace("*", name)
+        distributions.append(distribution._replace(cert_file=cert_file, key_file=key_file))
+    return distributions
 
 
 def _kernel_address(digits: str) -> str:

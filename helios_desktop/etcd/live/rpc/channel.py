@@ -45,33 +45,38 @@ class _Frames:
     def __init__(self) -> None:
         self.waiting = 0
         self._has_begun = False
-        self._received = self._overhead = 0
+        self._received = 0
+        self._overhead = 0
         self._header = b""
         self._unread = 0
         """How much of the last frame has not arrived yet."""
 
     def begin_call(self) -> None:
         self.waiting += 1
-        self._received = self._overhead = 0
+        self._received = 0
+        self._overhead = 0
 
     def count(self, data: bytes) -> Failure | None:
         """Count what has arrived. Return why it must not be decoded; None if it can be."""
         self._received += len(data)
         if self._received > MAX_RESPONSE_BYTES:
             return _TOO_LARGE
+
         data = self._header + data
-        at = self._unread
-        while at + _FRAME_HEADER_BYTES <= len(data):
-            length = int.from_bytes(data[at : at + 3])
-            frame_type = data[at + 3]
+        offset = self._unread
+        while offset + _FRAME_HEADER_BYTES <= len(data):
+            length = int.from_bytes(data[offset : offset + 3])
+            frame_type = data[offset + 3]
             if not self._has_begun and frame_type != _SETTINGS_FRAME:  # the first frame of every server (§3.4)
                 return _NOT_GRPC
             self._has_begun = True
             self._overhead += _FRAME_OVERHEAD_BYTES + (0 if frame_type == _DATA_FRAME else length)
             if self._overhead > MAX_OVERHEAD_BYTES * min(max(1, self.waiting), _MAX_LATE_CALLS):
                 return _FLOODED
-            at += _FRAME_HEADER_BYTES + length
-        self._header, self._unread = data[at:], max(0, at - len(data))
+            offset += _FRAME_HEADER_BYTES + length
+
+        self._header = data[offset:]
+        self._unread = max(0, offset - len(data))
         return None
 
 
@@ -117,13 +122,17 @@ class _Protocol(H2Protocol):
     def abort(self, failure: Failure | None = None) -> None:
         """End the connection at once. Closing it would wait for the server."""
         self.failure = self.failure or failure
-        # Python 3.11.2 fails to abort a TLS transport that was closed twice.
+        # WORKAROUND(Python 3.11.2): it fails to abort a TLS transport that was closed twice.
+        # Remove the check of `is_closing` when all supported versions can do that.
         if self._transport is not None and not self._transport.is_closing():
             self._transport.abort()
 
 
 class GrpcChannel(Channel):
     """A gRPC connection that is opened once, and is not opened again after it was lost. `close` it in any case."""
+
+    # WORKAROUND(grpclib 0.4.9): it has no public way to use a stream that it has not opened itself, so this class
+    # uses the private names of `Channel`. Remove them when there is such a way.
 
     _route: Route
     _stream: PortConnection

@@ -26,12 +26,12 @@ from helios_system.timeouts import patient_timeout
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
-"""Longer than etcd's own limit of 7 s, after which it says that there is no quorum."""
+"""This is longer than etcd's own limit of 7 s, after which etcd says that there is no quorum."""
 LOGIN_PAUSE_S: Final = 60.0
 MAX_LISTED: Final = 10 * MAX_MEMBERS
-"""The URLs in a member list, or the errors in a status."""
+"""The maximum number of URLs in a member list, or of errors in a status."""
 _TOKEN: Final = re.compile("[!-~]{1,4096}")
-"""A token is sent in a header."""
+"""Matches a token that can be sent in a header."""
 # Only the text identifies an error: some have the code UNKNOWN.
 _NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
 _NO_ROLE: Final = "permission denied"
@@ -62,7 +62,8 @@ class EtcdClient:
 
     async def close(self) -> None:
         """Close the connection. A later call opens a new one."""
-        opening, self._opening = self._opening, None
+        opening = self._opening
+        self._opening = None
         if opening is not None:
             opening.add_done_callback(_close_opened)  # also if this task is cancelled meanwhile
             opening.cancel()
@@ -103,6 +104,7 @@ class EtcdClient:
         if time.monotonic() < self._next_login_s:
             raise CallError(Failure(Cause.SERVER_ERROR, "the last login failed; the next attempt is within a minute"))
         self._next_login_s = time.monotonic() + LOGIN_PAUSE_S
+
         self._token = ""
         request = Call.LOGIN.request(name=self._credentials.username, password=self._credentials.password)
         try:
@@ -113,6 +115,7 @@ class EtcdClient:
             raise
         if _TOKEN.fullmatch(token) is None:
             raise CallError(Failure(Cause.SERVER_ERROR, "the response to the login has no valid token"))
+
         self._token = token
         self._redactor.remember(token)
         # A member forgets its tokens when it restarts, which can happen at any time.

@@ -22,7 +22,8 @@ async def hash_data(shared: EtcdClient, revision: int, comparison: int) -> str:
         if not revision or error.failure.diagnosis is not Diagnosis.REVISION_COMPACTED:
             raise
         # Before etcd 3.6, this is the only way to hash a database that was compacted at its latest revision.
-        revision, text = 0, await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S)
+        revision = 0
+        text = await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S)
     finally:
         await client.close()
     return f'{{"revision":{revision},"comparison":{comparison},"response":{text}}}'
