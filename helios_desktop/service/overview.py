@@ -91,11 +91,26 @@ class Overview:
             for each of `incidents`) and `is_reading` (True while older incidents can be missing).
         """
         rows, is_reading = self.rows()
-        health = assess(state, now_ns)
-        members = sorted(health.members.values(), key=lambda member: name_order(member.id))
         lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
         current = _latest_first(lasting.values())[:MAX_INCIDENTS]
         past = [row for row in rows if row.incident.key not in lasting][: MAX_INCIDENTS - len(current)]
+
+        health = assess(state, now_ns)
+        members = []
+        for member in sorted(health.members.values(), key=lambda member: name_order(member.id)):
+            node = state.nodes.get(member.id)
+            lag = None if node is None else node.lag
+            members.append(
+                {
+                    "id": member.id,
+                    "role": member.role.value,
+                    "reachability": member.reachability.value,
+                    "label": member.label,
+                    "term": None if node is None else node.term,
+                    "lag": lag if lag is not None and lag >= HIGH_LAG else None,
+                }
+            )
+
         since_ns = health.since_ns
         return {
             "cluster": self._name,
@@ -106,17 +121,7 @@ class Overview:
             "detail": health.detail,
             "since": timestamp_or_none(since_ns),
             "age": "" if since_ns is None else age_text(now_ns - since_ns),
-            "members": [
-                {
-                    "id": member.id,
-                    "role": member.role.value,
-                    "reachability": member.reachability.value,
-                    "label": member.label,
-                    "term": None if (node := state.nodes.get(member.id)) is None else node.term,
-                    "lag": None if node is None or (node.lag or 0) < HIGH_LAG else node.lag,
-                }
-                for member in members
-            ],
+            "members": members,
             "incidents": [_describe_incident(row) for row in current + past],
             "advice": [*(_steps(row, state) for row in current), *self._advise(past, state)],
             "is_reading": is_reading,
@@ -168,10 +173,9 @@ def _describe_incident(row: IncidentRow) -> dict[str, Any]:
 def _steps(row: IncidentRow, state: ClusterState) -> _Steps:
     incident = row.incident
     over_ns = incident.over_ns or (None if row.is_open else row.last_ns)
-    steps = [
-        *(advice.quorum_steps(state) if over_ns is None and incident.outage else ()),
-        *advice.steps(incident, state, lambda at_ns: time_text(at_ns, UTC, with_zone=True), over_ns),
-    ]
+    steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, UTC, with_zone=True), over_ns)
+    if over_ns is None and incident.outage:
+        steps = [*advice.quorum_steps(state), *steps]
     return [step._asdict() for step in steps]
 
 
@@ -209,9 +213,10 @@ class OverviewStream(Stream):
         overview = self._describe()
         if overview is not None:
             # The advice is most of the message, and rarely changes.
-            before, self._advice = self._advice, overview["advice"]
-            if before == self._advice:
+            if overview["advice"] == self._advice:
                 del overview["advice"]
+            else:
+                self._advice = overview["advice"]
         return StreamMessage(self, "overview", overview)
 
 

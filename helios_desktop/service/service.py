@@ -179,12 +179,14 @@ class GatewayService:
         settings = settings_of(Config)
         changed = changed_keys(self._config, config)
         not_reloaded = [path for path in changed if not settings[path].is_reloadable]
+
         metrics_token = read_metrics_token(config.access.metrics_token_file)
         if self._certificates is None or not config.tls.certificate:
             not_reloaded += [path for path in changed if path[0] == "tls"]
         else:
             # First, because no later step can fail.
             self._certificates.reload(Path(config.tls.certificate), Path(config.tls.key))
+
         had_readonly_watchers = self._config.access.readonly_may_watch
         for path in changed:
             if path not in not_reloaded:
@@ -193,6 +195,7 @@ class GatewayService:
         if had_readonly_watchers and not self._config.access.readonly_may_watch:
             # The permission is checked only when a socket is opened, so open sockets must be closed.
             self._gateway.access.auth.revoke_all_but_admins()
+
         logs.configure(self._config.log.level, self._config.log.format)
         _log.info("configuration reloaded")
         if not_reloaded:

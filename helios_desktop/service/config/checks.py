@@ -33,6 +33,7 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
         check_trusted(accounts)
     except UntrustedError as error:
         raise ConfigError(f"cannot use the accounts in {accounts}: {error}. {UNTRUSTED_ADVICE}") from None
+
     server = loaded.config.server
     add_account = f"`helios-gateway user add NAME --role admin --accounts {accounts}`"
     if loaded.config.cluster.sources and not has_accounts:
@@ -40,9 +41,11 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
             ("cluster", "sources"),
             f"a recorder does not accept the demo accounts: add one with {add_account}",
         )
+
     is_local = is_loopback(server.host)
     if is_local and not server.behind_proxy:
         return
+
     path = ("server", "behind_proxy") if is_local else ("server", "host")
     where = "behind a proxy" if is_local else f"on {server.host or 'every address'}"
     if not has_accounts:
@@ -51,6 +54,7 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
             f"refusing to serve {where}: the demo passwords are public. Add an account ({add_account}), or use a "
             "loopback address, such as --host 127.0.0.1",
         )
+
     if server.behind_proxy:
         return
     if not loaded.config.tls.certificate:

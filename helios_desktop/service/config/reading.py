@@ -63,7 +63,11 @@ class LoadedConfig:
             path: The section and the key.
             option: The key's command line option. It is returned if there is neither an override nor a file.
         """
-        return self.overrides.get(path) or (option if option and self.file is None else f"[{path[0]}] {path[1]}")
+        if override := self.overrides.get(path):
+            return override
+        if option and self.file is None:
+            return option
+        return f"[{path[0]}] {path[1]}"
 
     def error(self, path: KeyPath, message: str) -> ConfigError:
         """Return an error about a key, for the caller to raise.

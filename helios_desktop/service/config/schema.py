@@ -14,7 +14,7 @@ from helios_system.setting_info import setting_info
 LogLevel = Literal["debug", "info", "warning", "error"]
 LogFormat = Literal["text", "json"]
 KeyPath = tuple[str, ...]
-"""Section and key."""
+"""The section and the key of a setting."""
 
 
 class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

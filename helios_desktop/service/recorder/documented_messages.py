@@ -71,16 +71,19 @@ def measured_latency(report: MemberReport, now_ns: EpochNs) -> Latency | None:
         Statistics for status requests, peer round trips and each kind of write; None if there are no samples.
     """
     recent = [measurement for measurement in report.measurements if now_ns - measurement.at_ns <= _RECENT_NS]
-    samples_ms = {
-        "status_request": [
-            (status.at_ns - status.after_ns) / 1e6 for status in report.statuses if status.at_ns > status.after_ns
-        ],
-        "peer_round_trip": [took_ms for measurement in recent for _peer, took_ms in measurement.round_trips_ms],
-    }
-    aggregated = {name: _stats(values) for name, values in samples_ms.items() if values}
-    aggregated |= {
-        kind.name.lower().replace(" ", "_"): kind.stats for measurement in recent for kind in measurement.writes
-    }
+    requests_ms = [
+        (status.at_ns - status.after_ns) / 1e6 for status in report.statuses if status.at_ns > status.after_ns
+    ]
+    round_trips_ms = [took_ms for measurement in recent for _peer, took_ms in measurement.round_trips_ms]
+
+    aggregated = {}
+    if requests_ms:
+        aggregated["status_request"] = _stats(requests_ms)
+    if round_trips_ms:
+        aggregated["peer_round_trip"] = _stats(round_trips_ms)
+    for measurement in recent:
+        for kind in measurement.writes:
+            aggregated[kind.name.lower().replace(" ", "_")] = kind.stats
     return Latency(aggregated) if aggregated else None
 
 

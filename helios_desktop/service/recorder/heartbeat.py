@@ -36,7 +36,8 @@ async def send_heartbeats(
             except DeliveryError as error:
                 if str(error) != failure:
                     _log.warning("the heartbeat was not delivered, and is retried: %s %s", error, error.advice)
-                wait_s, failure = RETRY_S, str(error)
+                wait_s = RETRY_S
+                failure = str(error)
             else:
                 wait_s = PERIOD_S
                 failure = ""

@@ -6,7 +6,7 @@ import logging
 import math
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -90,9 +90,8 @@ def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsF
     """Give the clusters the alert settings that the file has now, unless it has a mistake."""
     settings, mistakes = file.read()
     if mistakes:
-        line = mistakes[0].line
-        reason = mistakes[0].reason
-        _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, line, reason)
+        mistake = mistakes[0]
+        _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, mistake.line, mistake.reason)
         return
     for cluster in clusters:
         cluster.use_alert_settings(settings.alerts)
@@ -109,7 +108,7 @@ class Watching(Interruption):
 
 
 class _ObservationStream(Stream):
-    """For clients that compute the state themselves. They can read what they have missed in the history."""
+    """The observations, for clients that compute the state themselves. They read what they missed in the history."""
 
     can_resume = False
 
@@ -154,9 +153,11 @@ class ObservedCluster:
         self._overview = Overview(config.name, config.environment)
         self._observations = _ObservationStream(self.checkpoint)
         self.extras = Extras((OverviewStream(self.overview), self._observations), self.write_recording, infers=True)
+
         self._settings = settings
         self.alert_settings = AlertSettings()
-        """Read from the file when `run` begins."""
+        """The settings are read from the file when `run` begins."""
+
         self._monitor: Monitor | None = None
         self._listeners: list[Callable[[Notice], None]] = []
         self._unsent: list[Observation] = []
@@ -164,11 +165,14 @@ class ObservedCluster:
         self._running: frozenset[str] = frozenset()
         self._state = ClusterState()
         """The state from which `_members` and `_running` follow."""
+
         self.last_tick_s = math.inf
         self._has_failed = False
         self._unstable_until_s = -math.inf
         self._mistakes: Sequence[Mistake] = ()
         self._alerting: ClusterAlerting | None = None
+
+    # Watching
 
     async def run(self) -> None:
         """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
@@ -207,7 +211,8 @@ class ObservedCluster:
             idle = Monitor(self._config, now_ns=time.time_ns)
             idle.cut_off(self._config.name, internal_error(error, idle.now_ns(), pause_s))
             follow(idle)
-            self._has_failed, self.last_tick_s = True, math.inf
+            self._has_failed = True
+            self.last_tick_s = math.inf
             if pause_s > FIRST_PAUSE_S:
                 # A monitor that keeps failing must not send a heartbeat between its failures.
                 self._unstable_until_s = time.monotonic() + pause_s + MAX_PAUSE_S
@@ -241,6 +246,8 @@ class ObservedCluster:
         self.alert_settings = settings
         self._mistakes = mistakes
 
+    # What the gateway serves
+
     def members(self) -> tuple[str, ...]:
         """Return the names of all members that are known."""
         return self._members
@@ -272,6 +279,7 @@ class ObservedCluster:
             return ServerError(f"{node} has not reported a status yet")
         if not self.is_running(node):
             return ServerError(f"no status from {node} since {format_timestamp(report.status.at_ns)}")
+
         status = report.status.value
         # A change that the node has pushed is newer than its status, and must not be taken back.
         role = status.role if report.role is None else report.role.value
@@ -281,6 +289,7 @@ class ObservedCluster:
             leader = node
         else:
             leader = None
+
         return Status(
             node_id=node,
             state=role.value.capitalize(),
@@ -298,14 +307,22 @@ class ObservedCluster:
         For a node that cannot report RPC latency, return the result of `measured_latency`.
         """
         observer = self._observer(node)
-        if observer is not None and not observer.capabilities.reports_latency:
-            return measured_latency(observer.report, self._state.now_ns)
-        latency = None if observer is None else present_latency(observer, self._state.now_ns)
-        if latency is None:
+        if observer is None:
             return None
-        of_peers = (peer.aggregated for peer in (latency.value.peers or {}).values())
-        statistics = (latency.value.total, *(latency.value.aggregated or {}).values(), *of_peers)
-        return latency.value if any(stats is not None and stats.count != 0 for stats in statistics) else None
+        if not observer.capabilities.reports_latency:
+            return measured_latency(observer.report, self._state.now_ns)
+        last_report = present_latency(observer, self._state.now_ns)
+        if last_report is None:
+            return None
+
+        latency = last_report.value
+        statistics = [latency.total]
+        if latency.aggregated:
+            statistics += latency.aggregated.values()
+        if latency.peers:
+            statistics += [peer.aggregated for peer in latency.peers.values()]
+        has_samples = any(stats is not None and stats.count != 0 for stats in statistics)
+        return latency if has_samples else None
 
     def uptime(self, node: str) -> Uptime | None:
         """Return the uptime that the named node reported last, plus the time since then; None if it is unknown."""
@@ -323,18 +340,20 @@ class ObservedCluster:
         """
         if self._monitor is None:
             return None
+
         # Unsent observations are already part of the state, so they must be sent before it.
         self._flush()
         checkpoint = self._monitor.checkpoint()
         since_ns = self._monitor.state.now_ns - RECENT_NS
-        samples = split_samples(checkpoint.samples, since_ns)[1]
+        _older_samples, recent_samples = split_samples(checkpoint.samples, since_ns)
+
         config = self._config
         return NamedCheckpoint(
             checkpoint.at_ns,
             checkpoint.next_event,
             checkpoint.fold,
             checkpoint.state,
-            samples,
+            recent_samples,
             config.name,
             config.environment,
             config.colour,
@@ -346,6 +365,7 @@ class ObservedCluster:
         if monitor is None or self._alerting is None:
             checks = {check: STARTING for check in Check if check.is_required}
             return ClusterReadiness(checks, {}, is_watched=False, is_alerting=False)
+
         state = monitor.state
         notifier = self._alerting.notifier
         checks = {
@@ -354,7 +374,10 @@ class ObservedCluster:
             Check.DELIVERING: why_not_delivering(notifier.problems, self._mistakes),
         }
         if self._has_failed or time.monotonic() < self._unstable_until_s:
-            checks[Check.OBSERVING] = checks[Check.RECORDING] = "Internal error. The log has the details."
+            problem = "Internal error. The log has the details."
+            checks[Check.OBSERVING] = problem
+            checks[Check.RECORDING] = problem
+
         return ClusterReadiness(
             checks,
             notifier.due_counts,
@@ -368,6 +391,7 @@ class ObservedCluster:
         """Return the result of `Overview.describe` with the recorder's `problems`; None until there is a monitor."""
         if self._monitor is None:
             return None
+
         overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
         # Why the cluster is not observed is usually in `detail` already.
         readiness = self.readiness()
@@ -391,18 +415,20 @@ class ObservedCluster:
             OSError: The recording cannot be read, or the file cannot be written.
         """
         monitor = self._monitor
+        if monitor is None or monitor.recording_path is None:
+            return False
+
         created_ns = time.time_ns()
         try:
-            if monitor is not None and monitor.recording_path is not None:
-                await monitor.flush_recording()
-                with suppress(NothingRecordedError):
-                    await in_thread(
-                        partial(save, monitor.recording_path, target, created_ns, since_ns=since_ns, until_ns=until_ns)
-                    )
-                    return True
+            await monitor.flush_recording()
+            await in_thread(
+                partial(save, monitor.recording_path, target, created_ns, since_ns=since_ns, until_ns=until_ns)
+            )
+        except NothingRecordedError:
+            return False
         except RecordingError as error:
             raise OSError(str(error)) from None
-        return False
+        return True
 
     def _observer(self, node: str) -> ObserverState | None:
         if self._monitor is None:
@@ -412,6 +438,8 @@ class ObservedCluster:
     def _limits(self) -> RetentionLimits:
         settings, mistakes = self._settings.read()
         return retention_limits(settings.recording, is_valid=not mistakes)
+
+    # Following the monitor, and notifying the listeners
 
     def _follow(self, monitor: Monitor) -> None:
         self._monitor = monitor
@@ -434,6 +462,7 @@ class ObservedCluster:
         self._unsent.append(observation)
         if observation.kind is Kind.TICK:
             self.last_tick_s = loop.time()
+
         self._update_members()
         self._overview.add(events)
         if (snapshot := measured_snapshot(self._state, observation)) is not None:
@@ -443,19 +472,23 @@ class ObservedCluster:
                 self._publish(event)
 
     def _flush(self) -> None:
-        unsent, self._unsent = self._unsent, []
+        unsent = self._unsent
+        self._unsent = []
         if unsent:
             self._notify(StreamMessage(self._observations, "observations", unsent))
 
     def _update_members(self) -> None:
         if self._monitor is None:
             return
-        state = self._monitor.state
+
         old_state = self._state
+        old_members = self._members
+        old_running = self._running
         old_main = self.main_node()
+
+        state = self._monitor.state
         self._state = state
-        before, self._members = self._members, tuple(state.nodes)
-        was_running = self._running
+        self._members = tuple(state.nodes)
         self._running = frozenset(
             node
             for node, observer in observers_by_node(state.observers.values()).items()
@@ -464,18 +497,21 @@ class ObservedCluster:
             and observer.report.stopped is None
             and not observer.is_refused
         )
-        for node in before:
+
+        for node in old_members:
             if node not in state.nodes:
                 self._notify(NodeRemoved(node))
-        for node in sorted(self._running - was_running):
+        for node in sorted(self._running - old_running):
             self._notify(NodeStarted(node))
-        for node in sorted(was_running - self._running):
+        for node in sorted(old_running - self._running):
             if node in state.nodes:
                 self._notify(NodeStopped(node))
-        if (change := leader_change(old_state, was_running, state, self._running)) is not None:
+
+        if (change := leader_change(old_state, old_running, state, self._running)) is not None:
             self._notify(NodeEvent(MAIN_NODE, change))
         main = self.main_node()
-        if change is not None or (main, main in self._running) != (old_main, old_main in was_running):
+        has_main_changed = main != old_main or (main in self._running) != (main in old_running)
+        if change is not None or has_main_changed:
             self._notify(StateInvalidated((MAIN_NODE,)))
 
     def _publish(self, event: Event) -> None:

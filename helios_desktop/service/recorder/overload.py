@@ -11,9 +11,9 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_desktop.core.sources.pace import CALM_LEVELS, MAX_LEVEL, Throttle
 
 _PERIOD_S: Final = 0.13
-"""No divisor of a second, so that the samples do not always meet the same polls."""
+"""The period is no divisor of a second, so that the samples do not always meet the same polls."""
 _SAMPLES: Final = 20
-"""For one decision. Most of these must be late, so a single pause does not count."""
+"""The number of samples per decision. Most of them must be late, so a single pause does not count."""
 _LATE_S: Final = 0.05
 """A response waits for the loop several times, so it is then late enough for its member to seem slow."""
 _VERY_LATE_S: Final = 0.5
@@ -49,8 +49,10 @@ class Overload:
         self.throttle = Throttle()
         self.problem = ""
         self._delays_s: list[float] = []
-        self._now_s = self._held_until_s = 0.0
-        self._began_s = self._cpu_s = 0.0
+        self._now_s = 0.0
+        self._held_until_s = 0.0
+        self._began_s = 0.0
+        self._cpu_s = 0.0
         self._lowered_s = -math.inf
         self._hold_s = _FIRST_HOLD_S
 
@@ -76,15 +78,19 @@ class Overload:
         self._delays_s += [delay_s] * min(1 + int(delay_s / _PERIOD_S), _SAMPLES // 4)
         if len(self._delays_s) < _SAMPLES:
             return
-        delays_s, self._delays_s, before = self._delays_s, [], self.problem
+
+        delays_s = self._delays_s
         has_room = self._cpu_s < _ROOM * (self._now_s - self._began_s)
+        self._delays_s = []
         self._began_s = self._now_s
         self._cpu_s = 0.0
+
+        old_problem = self.problem
         if (usual_s := median_low(delays_s)) > _LATE_S:
             self._raise_level(1 if usual_s > _VERY_LATE_S else _STEP)
         elif mean(delays_s) < _LATE_S / 2:
             self._lower_level(has_room=has_room)
-        if self.problem != before:
+        if self.problem != old_problem:
             _log.warning(self.problem or CAUGHT_UP)
 
     def _raise_level(self, step: float) -> None:
@@ -92,7 +98,8 @@ class Overload:
             self._hold_s = min(4 * self._hold_s, _MAX_HOLD_S)
         elif not self.problem:
             self._hold_s = _FIRST_HOLD_S
-        self._lowered_s, self._held_until_s = -math.inf, self._now_s + self._hold_s
+        self._lowered_s = -math.inf
+        self._held_until_s = self._now_s + self._hold_s
         self.problem = OVERLOADED if self.throttle.level == MAX_LEVEL else SLOWED
         self.throttle.level = min(self.throttle.level + step, MAX_LEVEL)
 

@@ -60,6 +60,7 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
         yield "helios_gateway_due_notifications", {"channel": channel}, count
     if not readiness.checks or Check.OBSERVING in readiness.problems:
         return
+
     health = readiness.health
     yield "helios_gateway_poll_slowdown", {}, readiness.slowdown
     yield from _state_set("helios_cluster_health", health.level)
@@ -67,9 +68,11 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     yield "helios_cluster_has_leader", {}, health.has_leader
     yield "helios_cluster_term", {}, health.term
     yield "helios_cluster_failure_tolerance", {}, health.tolerance
+
     lasting = Counter(labels for incident in readiness.incidents for labels in _lasting_causes(incident).items())
     for (cause, severity), count in lasting.items():
         yield "helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count
+
     for member in health.members.values():
         yield from _state_set("helios_member_role", member.role, member=member.id)
         yield from _state_set("helios_member_reachability", member.reachability, member=member.id)
@@ -78,11 +81,12 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
 def _lasting_causes(incident: Incident) -> dict[str, Severity]:
     """Leave out what is over, or the calm time would turn each hiccup into an alert. Brief slowness is a notice."""
     urgency = find_urgency(incident, incident.active_ns).severity
-    slow = {name for name, rule in RULES.items() if rule.is_slowness}
+    slow_causes = {name for name, rule in RULES.items() if rule.is_slowness}
+    open_faults = [fault for fault in incident.faults if fault.until_ns is None]
+    # The most severe fault of a cause comes last, and replaces the others.
     return {
-        fault.cause: min(fault.severity, urgency) if fault.cause in slow else fault.severity
-        for fault in sorted(incident.faults, key=lambda fault: fault.severity)
-        if fault.until_ns is None
+        fault.cause: min(fault.severity, urgency) if fault.cause in slow_causes else fault.severity
+        for fault in sorted(open_faults, key=lambda fault: fault.severity)
     }
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 REQUEST_S: Final = 2.0
 RETRY_S: Final = 0.2
 MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
-"""nats-py does not check what it receives."""
+"""The errors that malformed data can cause, because nats-py does not check what it receives."""
 
 
 class PlainTextError(NatsError):
@@ -47,16 +47,20 @@ class NatsClient(Client):
 
     def _connect_command(self) -> bytes:
         """Return the login for the present connection, which can be to a server that another one has announced."""
+        # WORKAROUND(nats-py 2.17): only private names allow a check of the connection before the login is sent.
+        # Remove this override when there is a public hook.
         has_secret = self.options["password"] or self.options["token"]
         if has_secret and not (self._transport_encrypted or self._allows_plain_text):
             writer = cast("TcpTransport", self._transport)._io_writer
-            host, port, *_rest = (writer and writer.get_extra_info("peername")) or ("", 0)
+            peer = None if writer is None else writer.get_extra_info("peername")
+            host, port, *_rest = peer or ("", 0)
             if not Address("http", host, port).is_loopback:
                 raise PlainTextError(f"the password or token is not sent to {host} unencrypted")
         return super()._connect_command()
 
     async def _process_err(self, err_msg: str) -> None:
-        """Handle an error that the server reported. After most of them, nats-py would stay disconnected for good."""
+        # WORKAROUND(nats-py 2.17): after most errors that the server reports, it stays disconnected for good.
+        # Remove this override when it reconnects.
         if "permissions violation" in err_msg:  # the connection stays open
             await super()._process_err(err_msg)
         else:
@@ -65,19 +69,25 @@ class NatsClient(Client):
             await self._process_op_err(error)
 
     async def _attempt_reconnect(self) -> None:
-        self.abort()  # nats-py would wait until the failed server has read all data, and has ended TLS
+        # WORKAROUND(nats-py 2.17): it waits until the failed server has read all data, and has ended TLS.
+        # Remove this override when it aborts the connection itself.
+        self.abort()
         await super()._attempt_reconnect()
 
     async def _process_connect_init(self) -> None:
+        # WORKAROUND(nats-py 2.17): it stops reconnecting after a malformed greeting.
+        # Remove this override when it continues.
         try:
             await super()._process_connect_init()
         except OSError:  # a refused certificate is also a ValueError
             raise
-        except MALFORMED:  # nats-py would stop reconnecting
+        except MALFORMED:
             raise NatsError("nats: invalid greeting") from None
 
     def abort(self) -> None:
-        """Close the socket. `close` leaves it open if the server does not read."""
+        """Close the socket at once."""
+        # WORKAROUND(nats-py 2.17): `close` leaves the socket open if the server does not read.
+        # Remove this method when `close` no longer depends on the server.
         if self._transport is not None and (writer := cast("TcpTransport", self._transport)._io_writer):
             writer.transport.abort()
 
@@ -99,10 +109,9 @@ class NatsClient(Client):
 
 @contextlib.contextmanager
 def cancellable() -> Iterator[None]:
-    """Raise `CancelledError` at the end of the block if this task was cancelled within it.
-
-    Before Python 3.12, `asyncio.wait_for` forgets that if the result arrives at the same time, and nats-py uses it.
-    """
+    """Raise `CancelledError` at the end of the block if this task was cancelled within it."""
+    # WORKAROUND(Python 3.11): `asyncio.wait_for`, which nats-py uses, forgets a cancellation if the result arrives
+    # at the same time. Remove this function when Python 3.12 is required.
     task = asyncio.current_task()
     before = 0 if task is None else task.cancelling()
     try:

@@ -60,6 +60,7 @@ class Peers:
         self.live: dict[str, Presence] = {}
         self.changed: set[str] = set()
         self._seen: dict[str, tuple[bytes, float]] = {}
+        """The packed presence of each recorder in `live`, and when it was last received."""
         self._checked_s = math.inf
 
     def renew(self, name: str, data: bytes, now_s: float) -> None:
@@ -71,12 +72,16 @@ class Peers:
             now_s: When the value was received, by the monotonic clock of this process.
         """
         if name not in self._seen or self._seen[name][0] != data:
-            before = self.live.pop(name).watched if self._seen.pop(name, None) else {}
+            old_watched = {}
+            if name in self._seen:
+                del self._seen[name]
+                old_watched = self.live.pop(name).watched
             with suppress(SharingError):
                 if len(self.live) < _MAX_RECORDERS:
                     self.live[name] = unpack(data, _decoder, "the key of a recorder")
-            after = self.live[name].watched if name in self.live else {}
-            self.changed.update(cluster for cluster, _standing in before.items() ^ after.items())
+            new_watched = self.live[name].watched if name in self.live else {}
+            self.changed.update(cluster for cluster, _standing in old_watched.items() ^ new_watched.items())
+
         if name in self.live:
             self._seen[name] = data, now_s
 
@@ -118,31 +123,40 @@ class Coordinator:
         self.name = shared_name(f"{socket.gethostname()}-{_digest((address, str(journal_folder())))}")
         self.problem = ""
         self.is_starting = True
+
         self._nats = NatsConnection(access, allows_plain_text=all(config.allows_plain_text for config in configs))
         self._recorders = Bucket(self._nats, "helios_recorders", _KEY_TTL_S)
         self.alerts = Bucket(self._nats, "helios_alerts")
         self.recordings = SharedRecordings(self._nats)
+
         self.clusters = {shared_name(config.name): SharedCluster(config, settings, self) for config in configs}
         self.active: set[SharedCluster] = set()
         """The clusters that are watched here, also those that only clients need."""
         self.tasks = Tasks()
+
         self._settings = settings
         self._own = Presence(_digest(self.clusters), {})
         self._peers = Peers()
         self._configurations: dict[str, str] = {}
         self._is_running = False
-        self._echo_s = self._stored_s = math.inf
+        self._echo_s = math.inf
+        """When this recorder's own presence last came back from NATS."""
+        self._stored_s = math.inf
+        """When JetStream last stored that presence."""
 
     async def run(self) -> None:
         """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
         if self._is_running:
             return
         self._is_running = True
+
         settings = read_alert_settings(self._settings)
         for cluster in self.clusters.values():
             cluster.use_alert_settings(*settings)
             cluster.resume()
-        self._echo_s = self._stored_s = time.monotonic()
+
+        self._echo_s = time.monotonic()
+        self._stored_s = self._echo_s
         try:
             await run_until_first_end(
                 self._keep_divided(),
@@ -166,7 +180,10 @@ class Coordinator:
             cluster: The cluster's name in NATS, from `shared_name`.
             timeout_s: How long to wait for the response.
         """
-        return (await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)).data
+        response = await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)
+        return response.data
+
+    # Dividing the clusters
 
     async def _keep_divided(self) -> None:
         for _step in range(_LISTENING_STEPS):
@@ -183,15 +200,19 @@ class Coordinator:
     def _divide(self) -> None:
         """Decide again about the clusters for which something has changed."""
         watched = {cluster.key: cluster.standing() for cluster in self.active if cluster.is_mine}
-        changed, self._peers.changed = self._peers.changed, set()
-        changed.update(key for key, _standing in watched.items() ^ self._own.watched.items())
+        changed_keys = self._peers.changed
+        self._peers.changed = set()
+        changed_keys.update(key for key, _standing in watched.items() ^ self._own.watched.items())
         self._own = Presence(self._own.configuration, watched)
+
         live = self._peers.live | {self.name: self._own}
         configurations = {name: presence.configuration for name, presence in live.items()}
         if configurations != self._configurations:
             _log.info("recorders that divide the clusters: %d", len(live))
-            self._configurations, changed = configurations, set(self.clusters)
-        for key in changed & self.clusters.keys():
+            self._configurations = configurations
+            changed_keys = set(self.clusters)
+
+        for key in changed_keys & self.clusters.keys():
             cluster = self.clusters[key]
             cluster.is_assigned = should_watch(self.name, key, live)
             cluster.has_lease = key in watched and watchers(key, live)[0] == self.name
@@ -199,11 +220,14 @@ class Coordinator:
                 self.active.add(cluster)
         self.active = {cluster for cluster in self.active if cluster.reconcile()}
 
+    # The connection to NATS
+
     def _check_nats(self, now_s: float) -> None:
         is_alone = now_s - self._echo_s > EXPIRY_S and not self._peers.live
         problem = ""
         if self._nats.error is not None and (is_alone or now_s - self._stored_s > _ELECTION_S):
             problem = self._nats.explain(self._nats.error, is_alone=is_alone)
+
         if bool(problem) != bool(self.problem):
             _log.warning("%s", problem or "NATS is available again")
         self.problem = problem
@@ -220,21 +244,24 @@ class Coordinator:
 
     async def _keep_renewed(self) -> None:
         revision = 0
-        connection = None
+        last_reconnects = None
         while not self._nats.client.is_closed:
             began_s = time.monotonic()
             try:
-                before, revision = revision, await self._recorders.put(self.name, pack(self._own), RENEWAL_S)
-                if not 0 < before < revision:  # the first time, or NATS has lost its data
+                old_revision = revision
+                revision = await self._recorders.put(self.name, pack(self._own), RENEWAL_S)
+                if not 0 < old_revision < revision:  # the first time, or NATS has lost its data
                     for cluster in self.clusters.values():
                         self.recordings.add_last_day(cluster.key, cluster.journal)
             except FAILURES as error:
-                connection = None
+                last_reconnects = None
                 await self._nats.on_error(error)
             else:
                 self._stored_s = time.monotonic()
                 self._nats.error = None
-                if connection != (connection := self._nats.client.stats["reconnects"]):
+                reconnects = self._nats.client.stats["reconnects"]
+                if reconnects != last_reconnects:
+                    last_reconnects = reconnects
                     for cluster in self.active:
                         cluster.shared_alerts.invalidate()
             await asyncio.sleep(began_s + RENEWAL_S - time.monotonic())
@@ -249,6 +276,8 @@ class Coordinator:
                 await self._nats.on_error(error)
             await asyncio.sleep(RENEWAL_S)
 
+    # Messages from other recorders
+
     async def _on_presence(self, message: Msg) -> None:
         if _key_of(message) == self.name:
             self._echo_s = time.monotonic()
@@ -260,28 +289,31 @@ class Coordinator:
             cluster.shared_alerts.receive(message.data)
 
     async def _send_overview(self, message: Msg) -> None:
-        if (cluster := self._requested(message)) and cluster.is_mine:
+        cluster = self._requested_cluster(message)
+        if cluster is not None and cluster.is_mine:
             with suppress(*FAILURES):  # if it is too large for NATS, the other recorder watches the cluster itself
                 await self._nats.client.publish(message.reply, cluster.shared_overview())
 
     async def _store_recording(self, message: Msg) -> None:
-        if cluster := self._requested(message):
+        if cluster := self._requested_cluster(message):
             await cluster.store_recording()
             await self._nats.client.publish(message.reply)
 
-    def _requested(self, message: Msg) -> SharedCluster | None:
+    def _requested_cluster(self, message: Msg) -> SharedCluster | None:
         # Another reply subject would make this recorder write to a key, or to the API of JetStream.
         return self.clusters.get(_key_of(message)) if message.reply.startswith("_INBOX.") else None
 
+    # Stopping
+
     async def _leave(self) -> None:
         """Let the others take over at once, and give them what only this recorder has."""
-        mine = [cluster for cluster in self.active if cluster.is_mine]
+        own_clusters = [cluster for cluster in self.active if cluster.is_mine]
         try:
             await self.tasks.close()
             with suppress(*FAILURES):
                 async with asyncio.timeout(_STOP_S):
                     await self._recorders.delete(self.name)
-                    for cluster in mine:
+                    for cluster in own_clusters:
                         await cluster.store_recording()
         finally:
             await self._nats.close()

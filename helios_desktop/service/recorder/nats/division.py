@@ -53,8 +53,8 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
             return cluster in other.watched and other.watched[cluster] >= own.watched[cluster]
         return cluster in other.watched or other.configuration == own.configuration
 
-    before = (name for name, other in live.items() if replaces(other) and _rank(name, cluster) > own_rank)
-    return len(list(islice(before, WATCHERS))) < WATCHERS
+    replacements = (name for name, other in live.items() if replaces(other) and _rank(name, cluster) > own_rank)
+    return len(list(islice(replacements, WATCHERS))) < WATCHERS
 
 
 def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:

@@ -99,18 +99,20 @@ class SharedRecordings:
 
         Failed uploads are logged and retried.
         """
-        running = time.time_ns() // HOUR_NS
+        current_hour = time.time_ns() // HOUR_NS
         while True:
             await asyncio.sleep(_PERIOD_S * random.SystemRandom().uniform(0.5, 1.5))
-            last, running = running, time.time_ns() // HOUR_NS
-            for hour in range(max(last, running - _HOURS), running):
+            previous_hour = current_hour
+            current_hour = time.time_ns() // HOUR_NS
+            for hour in range(max(previous_hour, current_hour - _HOURS), current_hour):
                 self._pending.update((hour, *watched) for watched in self._watched.items())
+
             for hour, cluster, journal in sorted(self._pending, reverse=True):
                 # The backlog of a restart can take hours, and must not delay an hour that has just ended.
-                if self._nats.error is not None or time.time_ns() // HOUR_NS != running:
+                if self._nats.error is not None or time.time_ns() // HOUR_NS != current_hour:
                     break
                 began_s = time.monotonic()
-                is_due = hour >= running - _HOURS and (hour < running or cluster not in self._watched)
+                is_due = hour >= current_hour - _HOURS and (hour < current_hour or cluster not in self._watched)
                 if not is_due or await self.store(cluster, journal, hour):
                     self._pending.discard((hour, cluster, journal))
                 await asyncio.sleep(4 * (time.monotonic() - began_s))  # leaves most of the core to the monitors
@@ -182,7 +184,9 @@ class SharedRecordings:
             bucket = await jetstream.create_object_store(BUCKET, config)
         try:
             await bucket.put(name, data)
-        except _DAMAGE:  # nats-py cannot replace a damaged description
+        except _DAMAGE:
+            # WORKAROUND(nats-py 2.17): `put` cannot replace an object whose description is damaged.
+            # Remove this when it can.
             subject = f"$O.{BUCKET}.M.{urlsafe_b64encode(name.encode()).decode()}"
             await jetstream.purge_stream(f"OBJ_{BUCKET}", subject=subject)
             await bucket.put(name, data)
@@ -259,13 +263,14 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
 
 def _unless_missed(spans: Sequence[_Span], others: Sequence[_Span]) -> list[_Span]:
     """Return the spans without the slots in which only `others` got data: a watcher that is cut off still records."""
-    slots = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
+    slots_with_data = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
     parts = []
     for span in spans:
+        missed_slots = slots_with_data - span.data_slots
         since_ns = span.since_ns
         for slot in _whole_slots(span):
             # A single slot differs by chance if the cluster itself fails or returns.
-            if any({slot, beside} <= slots and not {slot, beside} & span.data_slots for beside in (slot - 1, slot + 1)):
+            if slot in missed_slots and (slot - 1 in missed_slots or slot + 1 in missed_slots):
                 parts.append(span._replace(since_ns=since_ns, until_ns=slot * _SLOT_NS))
                 since_ns = (slot + 1) * _SLOT_NS
         parts.append(span._replace(since_ns=since_ns))

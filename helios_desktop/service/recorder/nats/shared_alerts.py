@@ -183,16 +183,18 @@ def _read(data: bytes) -> NotificationLog:
 def _is_possible(key: str, entry: SentAlert) -> bool:
     """Return whether a gateway can have made the entry. Others could keep back later alerts, or their ends."""
     active = entry.active
-    last = entry.resolved or entry.active
-    latest_ns = time.time_ns() + _MAX_AHEAD_NS
-    return (
-        key == active.id == last.id
-        and active.until_ns is None
-        and (entry.resolved is None or last.until_ns is not None)
-        and max(active.since_ns + active.repeat * REPEAT_NS, last.until_ns or 0) < latest_ns
-        and len(msgspec.json.encode(entry)) < _MAX_CHARACTERS
-        and all(
-            (entry.resolved is not None or not is_resolved) and severity <= active.severity and repeat <= active.repeat
-            for is_resolved, severity, repeat in entry.delivered.values()
-        )
-    )
+    last = entry.resolved or active
+    if active.id != key or last.id != key:
+        return False
+    if active.until_ns is not None or (entry.resolved is not None and entry.resolved.until_ns is None):
+        return False
+
+    latest_ns = max(active.since_ns + active.repeat * REPEAT_NS, last.until_ns or 0)
+    if latest_ns >= time.time_ns() + _MAX_AHEAD_NS or len(msgspec.json.encode(entry)) >= _MAX_CHARACTERS:
+        return False
+
+    # No channel can have received more than the entry has.
+    for is_resolved, severity, repeat in entry.delivered.values():
+        if (is_resolved and entry.resolved is None) or severity > active.severity or repeat > active.repeat:
+            return False
+    return True

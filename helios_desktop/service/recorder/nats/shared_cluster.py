@@ -97,12 +97,15 @@ class SharedCluster(ObservedCluster):
         self.key = shared_name(config.name)
         self.journal = journal_of(config, journal_folder())
         self.shared_alerts = SharedAlerts(coordinator.alerts, self.key)
-        self.is_assigned = self.has_lease = False
+        self.is_assigned = False
+        self.has_lease = False
         self._coordinator = coordinator
         self._log_path = notification_log_of(config, journal_folder())
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._is_released = asyncio.Event()
-        self._mine_since_s = self._needed_s = self._described_s = -math.inf
+        self._mine_since_s = -math.inf
+        self._needed_s = -math.inf
+        self._described_s = -math.inf
         self._description: dict[str, Any] = {}
 
     async def run(self) -> None:
@@ -172,8 +175,11 @@ class SharedCluster(ObservedCluster):
 
         Call this only while no monitor runs. The journal is kept.
         """
-        self._monitor, self._state, self.last_tick_s = None, ClusterState(), math.inf
-        self._members, self._running = (), frozenset()
+        self._monitor = None
+        self._state = ClusterState()
+        self.last_tick_s = math.inf
+        self._members = ()
+        self._running = frozenset()
         self._notify(Watching(is_watched=False))
 
     def readiness(self) -> ClusterReadiness:
