@@ -91,6 +91,7 @@ class Node:
         self.session = session
         self.started = time.monotonic()
         self.counter = ReplCounter()
+
         self.gateway = NodeGateway(
             self.status,
             latency=self.latency,
@@ -98,6 +99,7 @@ class Node:
             admins={"admin": "admin123"},
             port=cluster.first_port + list(cluster.names).index(address),
         )
+
         configuration = cluster.configuration(
             journalFile=str(cluster.folder / f"{self.name}.journal"),
             fullDumpFile=str(cluster.folder / f"{self.name}.snapshot"),
@@ -134,7 +136,9 @@ class Node:
 
     def state_changed(self, old: int, new: int) -> None:
         """Publish a new role. PySyncObj calls this from its thread, just before a candidate raises its term."""
-        term = self.raft.raftCurrentTerm + (STATES[new] == "Candidate")
+        term = self.raft.raftCurrentTerm
+        if STATES[new] == "Candidate":
+            term += 1
         self.gateway.publish("state_change", {"old_state": STATES[old], "new_state": STATES[new], "term": term})
 
     def write_snapshot(self, path: str, raft_data: tuple[Any, ...]) -> None:
@@ -189,11 +193,12 @@ class Supervisor:
 
     def check(self) -> None:
         """Report the nodes that have ended, and start them if that was requested."""
-        should_start, self.should_start = self.should_start, False
+        should_start = self.should_start
+        self.should_start = False
         for address, name in self.cluster.names.items():
             if address in self.running and (code := self.running[address].exitcode) is not None:
                 del self.running[address]
-                if code > 0:  # it has said why
+                if code > 0:  # the node has printed the reason
                     sys.exit(code)
                 say(f"{name} has ended. Start it again with: kill -USR1 {os.getpid()}")
             if should_start and address not in self.running:
@@ -203,7 +208,9 @@ class Supervisor:
     def _start(self, address: str) -> int | None:
         self.sessions[address] += 1
         arguments = (self.cluster, address, self.sessions[address])
-        process = self.running[address] = multiprocessing.get_context("spawn").Process(target=run_node, args=arguments)
+        process = multiprocessing.get_context("spawn").Process(target=run_node, args=arguments)
+        self.running[address] = process
+
         # The node inherits this, so that Ctrl+C reaches only this process, which then ends the nodes.
         handler = signal.signal(signal.SIGINT, signal.SIG_IGN)
         process.start()
@@ -220,10 +227,10 @@ class Supervisor:
 def write_forever(cluster: Cluster, supervisor: Supervisor) -> None:
     """Write up to ten times per second, and say when writes begin to fail or to work."""
     counter = ReplCounter()
+    # Without an address of its own, the client has no vote.
+    client = SyncObj(None, list(cluster.names), cluster.configuration(), [counter])
+
     did_work = False
-    client = SyncObj(
-        None, list(cluster.names), cluster.configuration(), [counter]
-    )  # without an address, it has no vote
     try:
         while True:
             supervisor.check()
@@ -255,11 +262,13 @@ def main() -> None:
     options = parser.parse_args()
     if not 0 < options.port <= 65536 - options.nodes:
         parser.error(f"--port must be between 1 and {65536 - options.nodes}")
+
     names = {address: f"node{number}" for number, address in enumerate(free_addresses(options.nodes), 1)}
     gateways = ",".join(f"localhost:{options.port + number}" for number in range(options.nodes))
     program = os.path.relpath(Path(sys.executable).with_name("helios-desktop"))
     say(f"Open the window with: HELIOS_PASSWORD=admin123 {program} {gateways} --user admin")
     say("Ctrl+C stops the cluster, and deletes its data.")
+
     with tempfile.TemporaryDirectory(prefix="pysyncobj-") as folder, contextlib.suppress(KeyboardInterrupt):
         supervisor = Supervisor(Cluster(names, options.port, Path(folder), secrets.token_hex()))
         signal.signal(signal.SIGUSR1, supervisor.request_start)

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Mapping
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Any, Final, Self
+from typing import Any, Final, NamedTuple, Self
 
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts, check_username, is_valid_password
 from helios_gateway.admission.access import AccessRules
@@ -25,6 +25,14 @@ _PUBLISHED: Final = ("state_change", "peer_change", "snapshot", "custom_metrics"
 _MAX_WAITING: Final = 10_000
 """Published messages that the gateway's thread has not taken yet."""
 _EXIT_S: Final = 2.0
+
+
+class _Running(NamedTuple):
+    """The thread of a gateway that is serving, its event loop, and the event that ends it."""
+
+    thread: threading.Thread
+    loop: asyncio.AbstractEventLoop
+    stop: asyncio.Event
 
 
 class NodeGateway:
@@ -67,27 +75,28 @@ class NodeGateway:
         allowed_hosts: Collection[str] = (),
         behind_proxy: bool = False,
     ) -> None:
-        for name, is_valid, expected in (
-            ("status, latency and uptime", all(map(callable, (status, latency, uptime))), "functions"),
-            ("port", type(port) is int and 0 <= port <= MAX_PORT, f"a number from 0 to {MAX_PORT}"),
-            ("tls", isinstance(tls, ssl.SSLContext | None), "an ssl.SSLContext"),
-        ):
-            if not is_valid:
-                raise ValueError(f"{name} must be {expected}")
+        if not all(map(callable, (status, latency, uptime))):
+            raise ValueError("status, latency and uptime must be functions")
+        if type(port) is not int or not 0 <= port <= MAX_PORT:
+            raise ValueError(f"port must be a number from 0 to {MAX_PORT}")
+        if tls is not None and not isinstance(tls, ssl.SSLContext):
+            raise ValueError("tls must be an ssl.SSLContext")
         if not (is_loopback(host) or tls or behind_proxy):
             raise ValueError(f"refusing to serve on {host!r} unencrypted: pass tls, or behind_proxy=True")
         if host in ANY_ADDRESS and not (allowed_hosts or behind_proxy):
             raise ValueError(f"no client could connect on {host!r}: pass the server's host names as allowed_hosts")
+
         rules = AccessRules(allowed_hosts=(host, *allowed_hosts), is_proxied=behind_proxy, readonly_may_watch=True)
         self._options = GatewayOptions(
             _accounts(admins, viewers or {}), host, port, rules=rules, limits=guest_limits(), tls=tls
         )
         self._converter = Converter()
         self._node = ServedNode({"status": status, "latency": latency, "uptime": uptime}, self._converter)
+
         self._waiting: deque[object] = deque()
         self._has_dropped = False
         self._pid = os.getpid()
-        self._running: tuple[threading.Thread, asyncio.AbstractEventLoop, asyncio.Event] | None = None
+        self._running: _Running | None = None
         self.url = ""
 
     def __enter__(self) -> Self:
@@ -107,12 +116,13 @@ class NodeGateway:
         """Send what was published, and close all sockets and the port within two seconds."""
         if os.getpid() != self._pid:
             return  # the thread and the port belong to the parent
-        running, self._running = self._running, None
+
+        running = self._running
+        self._running = None
         if running is not None:
-            thread, loop, stop = running
             with suppress(RuntimeError):  # the gateway has failed, and the loop is closed
-                loop.call_soon_threadsafe(stop.set)
-            thread.join(_EXIT_S)
+                running.loop.call_soon_threadsafe(running.stop.set)
+            running.thread.join(_EXIT_S)
 
     def publish(self, message_type: str, data: _Data, /) -> None:
         """Send a message to the subscribed clients. It can be called from any thread, and never waits.
@@ -142,7 +152,7 @@ class NodeGateway:
         elif running is not None and body is not None:
             self._waiting.append(body)
             with suppress(RuntimeError):  # another thread has just left the block, and the loop is closed
-                running[1].call_soon_threadsafe(self._send_next)
+                running.loop.call_soon_threadsafe(self._send_next)
 
     def _send_next(self) -> None:
         self._node.publish(self._waiting.popleft())
@@ -154,12 +164,13 @@ class NodeGateway:
         try:
             self._waiting.clear()
             await self._node.check_functions()
-            gateway, stop = Gateway({"": self._node}, self._options), asyncio.Event()
+            gateway = Gateway({"": self._node}, self._options)
+            stop = asyncio.Event()
             async with gateway.serving():
                 if started.cancelled():
                     return
                 self.url = gateway.ports[""].url
-                self._running = threading.current_thread(), asyncio.get_running_loop(), stop
+                self._running = _Running(threading.current_thread(), asyncio.get_running_loop(), stop)
                 started.set_result(None)
                 await stop.wait()
                 await gateway.drain(1.0)

@@ -67,7 +67,8 @@ _log = logging.getLogger(__name__)
 def _admission(access: AccessPolicy, health: GatewayHealth) -> Middleware:
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
-        # From Python 3.12 on, aiohttp would answer all pipelined requests of one client before it serves another.
+        # WORKAROUND(aiohttp 3.14): from Python 3.12 on, it answers all pipelined requests of one client before it
+        # serves another. Remove this pause when it yields between requests.
         await asyncio.sleep(0)
         rejection = access.reject_proxy(request)
         if rejection is not None:
@@ -221,6 +222,7 @@ class Gateway:
         self._auth = AuthService(
             options.accounts, now_s=lambda: now_ns() / 1e9, lifetimes=options.lifetimes, metrics=self.metrics
         )
+
         self._hubs = {
             name: Hub(
                 cluster,
@@ -234,11 +236,13 @@ class Gateway:
             for name, cluster in clusters.items()
         }
         self.hub = next(iter(self._hubs.values()))
+
         self.client_limits = ClientLimits(
             options.limits, self.metrics, options.accounts, is_proxied=options.rules.is_proxied
         )
         self.access = AccessPolicy(options.rules, self._auth, self.client_limits.rejections)
         self.health = health or GatewayHealth(clusters)
+
         self._members_changed = asyncio.Event()
         self._nodes_without_port: set[str] = set()
         self.ports: dict[str, Port] = {}
@@ -335,7 +339,8 @@ class Gateway:
         for name in filter(None, self._hubs):
             part = web.UrlDispatcher()
             add_routes(part, self._hubs[name])
-            # aiohttp compares decoded paths, except for these characters. `add_subapp` would encode the whole prefix.
+            # WORKAROUND(aiohttp 3.14): it compares decoded paths, except for these characters, but `add_subapp` encodes
+            # the whole prefix. Remove this when `add_subapp` works with any name.
             prefix = f"{CLUSTER_PREFIX}/{name.replace('%', '%25').replace('/', '%2F')}"
             for resource in part.resources():
                 resource.add_prefix(prefix)
@@ -378,17 +383,19 @@ class Gateway:
             self._nodes_without_port.discard(node)
 
     def _gauges(self) -> Gauges:
-        nodes = {
-            (f"{name}/{node}" if len(self._hubs) > 1 else node): (hub, node)
-            for name, hub in self._hubs.items()
-            for node in hub.cluster.members()
-        }
+        sockets = {}
+        running = {}
+        for name, hub in self._hubs.items():
+            for node in hub.cluster.members():
+                label = f"{name}/{node}" if len(self._hubs) > 1 else node
+                sockets[label] = hub.client_count(node)
+                if hub.cluster.is_simulated:
+                    running[label] = hub.cluster.is_running(node)
+
         return Gauges(
-            sockets={label: hub.client_count(node) for label, (hub, node) in nodes.items()},
+            sockets=sockets,
             connections=len(self.client_limits.connections),
-            running={
-                label: hub.cluster.is_running(node) for label, (hub, node) in nodes.items() if hub.cluster.is_simulated
-            },
+            running=running,
             is_ready=self.health.is_ready(),
         )
 

@@ -118,7 +118,7 @@ _MESSAGES: Final = (
         is_periodic=True,
     ),
 )
-"""In the order of the documented API, which is also that of the switches."""
+"""The message types, in the order of the documented API, which is also that of the switches."""
 MESSAGE_TYPES: Final = {name: message for message in _MESSAGES for name in message.names}
 SUBSCRIPTIONS: Final = {
     message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription

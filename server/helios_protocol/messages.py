@@ -39,9 +39,9 @@ MAX_MEMBERS: Final = 100
 """Members of a cluster. A Raft cluster rarely has more than nine."""
 MAX_METRICS: Final = 2_000
 MAX_LABELS: Final = 100
-"""Labels per metric."""
+"""The maximum number of labels per metric."""
 MAX_ITEMS: Final = 10_000
-"""Items per list of numbers or of past events."""
+"""The maximum number of items per list of numbers or of past events."""
 
 Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 
@@ -551,18 +551,21 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     def flattened(self) -> "Status":
         """Return the status with the documented fields filled from the Go gateway's nested ones (wire.md §3.1)."""
         node = self.node
-        indices = self.indices
-        snapshot = self.snapshot
         if node is None:
             return self
+
         commit_index = self.commit_index
         last_applied = self.last_applied
+        if self.indices is not None:
+            if self.indices.commit_index is not None:
+                commit_index = self.indices.commit_index
+            if self.indices.applied_index is not None:
+                last_applied = self.indices.applied_index
+
         snapshot_last = self.snapshot_last
-        if indices is not None:
-            commit_index = indices.commit_index if indices.commit_index is not None else commit_index
-            last_applied = indices.applied_index if indices.applied_index is not None else last_applied
-        if snapshot is not None and snapshot.has_snapshot:
-            snapshot_last = snapshot.latest_snapshot_index
+        if self.snapshot is not None and self.snapshot.has_snapshot:
+            snapshot_last = self.snapshot.latest_snapshot_index
+
         return replace(
             self,
             node_id=node.id,
@@ -592,8 +595,10 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     @property
     def peer_details(self) -> tuple[StatusPeer, ...]:
         """Details of each peer, sorted by id. Only the Go gateway reports them."""
-        peers = [peer for peer in self.peers or () if not isinstance(peer, str)]
-        return tuple(sorted(peers, key=lambda peer: peer.id)) if peers else ()
+        if not self.peers:
+            return ()
+        peers = [peer for peer in self.peers if not isinstance(peer, str)]
+        return tuple(sorted(peers, key=lambda peer: peer.id))
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.

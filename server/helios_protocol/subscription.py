@@ -16,7 +16,7 @@ def subscribe_frame(topics: frozenset[Topic]) -> str:
 
 
 PING_FRAME: Final = '{"type":"ping"}'
-"""Without a timestamp: the Go gateway disconnects a client whose timestamp it cannot parse."""
+"""The ping has no timestamp, because the Go gateway disconnects a client whose timestamp it cannot parse."""
 
 
 class Ping(Struct, frozen=True, gc=False):

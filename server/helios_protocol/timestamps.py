@@ -35,16 +35,20 @@ def parse_timestamp(text: str) -> EpochNs | None:
     match = _RFC3339.match(text.strip())
     if match is None:
         return None
+
     year, month, day, hour, minute, second, fraction, _, sign, offset_h, offset_m = match.groups()
     try:
         # A leap second is counted into the next minute, as Unix time does.
         whole = datetime(int(year), int(month), int(day), int(hour), int(minute), tzinfo=UTC) - _EPOCH
     except ValueError:
         return None
-    if int(second) > 60 or int(offset_h or 0) > 23 or int(offset_m or 0) > 59:
+    if int(second) > 60:
         return None
+
     seconds = whole.days * 86_400 + whole.seconds + int(second)
     if sign:
+        if int(offset_h) > 23 or int(offset_m) > 59:
+            return None
         offset = int(offset_h) * 3600 + int(offset_m) * 60
         seconds += offset if sign == "-" else -offset
     if seconds <= ZERO_TIME_S:
@@ -122,15 +126,16 @@ def format_duration(duration_ns: int) -> str:
     """Return the duration as Go's `Duration.String()` does: like `1.5s` or `26h0m0s`, without days."""
     if duration_ns == 0:
         return "0s"
-    sign, rest = ("-", -duration_ns) if duration_ns < 0 else ("", duration_ns)
+
+    sign = "-" if duration_ns < 0 else ""
+    rest = abs(duration_ns)
+    if rest < 10**3:
+        return f"{sign}{_fraction(rest, 1)}ns"
+    if rest < 10**6:
+        return f"{sign}{_fraction(rest, 10**3)}µs"
     if rest < NS:
-        if rest < 10**3:
-            unit, size = ("ns", 1)
-        elif rest < 10**6:
-            unit, size = ("µs", 10**3)
-        else:
-            unit, size = ("ms", 10**6)
-        return f"{sign}{_fraction(rest, size)}{unit}"
+        return f"{sign}{_fraction(rest, 10**6)}ms"
+
     minutes, rest = divmod(rest, 60 * NS)
     hours, minutes = divmod(minutes, 60)
     seconds = _fraction(rest, NS)

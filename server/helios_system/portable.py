@@ -91,4 +91,6 @@ def system_reason(error: OSError) -> str:
     if isinstance(error, ConnectionRefusedError) and error.errno:
         return "Connection refused"
     # Most errors of Windows have the number of “Invalid argument”.
-    return (error.strerror or "").rstrip(".") if IS_WINDOWS or not error.errno else os.strerror(error.errno)
+    if IS_WINDOWS or not error.errno:
+        return (error.strerror or "").rstrip(".")
+    return os.strerror(error.errno)

@@ -62,17 +62,20 @@ def use_own_folders(program: str) -> None:
     """
     if not is_root():
         return
+
     environment = os.environ
     ignored = [name for name in _FOLDERS if environment.get(name) and not _is_own_folder(Path(environment[name]))]
     ignored += [name for name in ("TMPDIR", "TEMP", "TMP") if environment.get(name) and _shared_part(environment[name])]
     for name in ignored:
         del environment[name]
+
     home = Path.home()
     if not all(_is_own_folder(home / default) for name, default in _FOLDERS.items() if not environment.get(name)):
         ignored.insert(0, "HOME")
         environment["HOME"] = str(Path("~root").expanduser())
         # The window still has to reach the user's display, as after `ssh -X`.
         environment.setdefault("XAUTHORITY", str(home / ".Xauthority"))
+
     if ignored:
         names = ", ".join(ignored)
         print(f"{program}: as root, folders that another user can change are ignored: {names}.", file=sys.stderr)
@@ -207,8 +210,11 @@ def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
         except (OSError, ValueError):  # ValueError: with a null character
             status = None
         yield part, status
+
         if status is not None and stat.S_ISLNK(status.st_mode) and links < _MAX_LINKS:
             links += 1
-            current, remaining = Path("/"), [*(current / part.readlink()).parts[1:], *remaining]
+            target = current / part.readlink()
+            remaining = [*target.parts[1:], *remaining]
+            current = Path("/")
         else:
             current = part

@@ -203,7 +203,8 @@ async def keep_running(
     while True:
         started_s = loop.time()
         try:
-            # A task of its own: before Python 3.13, a task group that fails can leave its task marked as cancelled.
+            # WORKAROUND(Python 3.12): a task group that fails can leave its task marked as cancelled.
+            # Remove the separate task when Python 3.13 is required.
             attempt = asyncio.create_task(run(), name=name)
             await attempt
         except Exception as error:  # noqa: BLE001 - it is reported

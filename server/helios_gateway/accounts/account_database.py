@@ -51,7 +51,7 @@ CREATE TABLE IF NOT EXISTS login (
 """
 """The rowid grows with each login, because INSERT OR REPLACE creates a new row."""
 MAX_ADDRESSES: Final = 100
-"""Per user. With a limit for all users together, one user could displace the addresses of the others."""
+"""The limit is per user. With a limit for all users together, one user could displace the addresses of the others."""
 _log = logging.getLogger(__name__)
 _SELECT: Final = "SELECT username, role, hash, is_disabled, revision FROM account"
 _MAX_HASHING_THREADS: Final = 2
@@ -262,7 +262,9 @@ class AccountDatabase:
     def _disconnect(self) -> None:
         if self._connection is not None:
             self._connection.close()
-        self._connection = self._identity = self._version_seen = None
+        self._connection = None
+        self._identity = None
+        self._version_seen = None
 
     def _create(self) -> None:
         try:

@@ -208,9 +208,10 @@ class AuthService:
         session = self._sessions.get(sid)
         if session is None or not (count.isascii() and count.isdigit() and len(count) < 10):
             return None
-        given = refresh_token.encode("utf-8", "surrogatepass")
-        if not hmac.compare_digest(given, self._refresh_token(sid, int(count)).encode()):
+        token_bytes = refresh_token.encode("utf-8", "surrogatepass")
+        if not hmac.compare_digest(token_bytes, self._refresh_token(sid, int(count)).encode()):
             return None
+
         if int(count) != session.refresh_count:
             # One of the two users has stolen the token, but it is unknown which (RFC 9700 §4.14.2).
             self._metrics.logins["reused"] += 1
@@ -224,6 +225,7 @@ class AuthService:
         if self._is_account_changed(session):
             self._revoke([sid])
             return None
+
         session.refresh_count += 1
         return self._issue(sid, self._sessions.pop(sid))
 

@@ -177,12 +177,13 @@ class AccessPolicy:
                 "Host not allowed: use localhost or 127.0.0.1 in the URL, or add the name to "
                 "allowed_hosts in [server] of its configuration",
             )
+
         origin = request.headers.get(hdrs.ORIGIN)
         own_origins = {f"{scheme}://{request.headers.get(hdrs.HOST)}" for scheme in ("http", "https")}
         if origin is not None and origin not in own_origins and not self.is_allowed_origin(origin):
-            named = origin if _ORIGIN.fullmatch(origin) else "of a request"
-            why = f"the origin {named} is not allowed: to allow it, add it to allowed_origins under [server]"
-            self._rejections.count_rejection("origin", self.address(request), why)
+            origin_text = origin if _ORIGIN.fullmatch(origin) else "of a request"
+            reason = f"the origin {origin_text} is not allowed: to allow it, add it to allowed_origins under [server]"
+            self._rejections.count_rejection("origin", self.address(request), reason)
             return http_protocol.text(
                 403,
                 "Origin not allowed: to allow this page, add it to allowed_origins under [server] in the "

@@ -15,7 +15,8 @@ def is_loopback(host: str) -> bool:
         address = ipaddress.ip_address(host)
     except ValueError:
         return False
-    # An IPv6 socket reports IPv4 clients like this. Python checks it only from 3.13 on.
+    # WORKAROUND(Python 3.12): an IPv6 socket reports IPv4 clients as mapped addresses, which `is_loopback` ignores.
+    # Remove this when Python 3.13 is required.
     mapped = address.ipv4_mapped if isinstance(address, ipaddress.IPv6Address) else None
     return (mapped or address).is_loopback
 

@@ -53,13 +53,14 @@ class Certificates:
         Raises:
             CertificateError: The files cannot be used. The previous certificate and paths stay in use.
         """
-        before = self._certificate, self._key
-        self._certificate, self._key = certificate or self._certificate, key or self._key
+        old_paths = self._certificate, self._key
+        self._certificate = certificate or self._certificate
+        self._key = key or self._key
         self._loaded_versions = self._file_versions()
         try:
             self._current = self._read()
         except CertificateError:
-            self._certificate, self._key = before
+            self._certificate, self._key = old_paths
             raise
 
     async def watch(self, period_s: float = _CHECK_INTERVAL_S) -> None:

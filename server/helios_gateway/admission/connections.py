@@ -354,26 +354,35 @@ class Port:
         self._runner = runner
 
     async def _accept(self, listener: socket.socket, server: web.Server) -> None:
-        self._listener, self.number = listener, listener.getsockname()[1]
+        self._listener = listener
+        self.number = listener.getsockname()[1]
         loop = asyncio.get_running_loop()
         connections = self._connections
         if self._tls is None:
             self._server = await loop.create_server(
                 connections.factory(server), sock=listener, backlog=connections.surplus
             )
-            listener.listen(_BACKLOG)  # asyncio uses one value for the backlog and the accepts per iteration
+            # WORKAROUND(Python 3.11): asyncio uses one value for the backlog and the accepts per iteration.
+            # Remove this call when they can be set separately.
+            listener.listen(_BACKLOG)
             return
+
         factory = connections.factory(server, is_admitted=True)
         handshakes = TlsAcceptor(connections, factory, self._tls)
         self._accepting = Tasks().start(handshakes.serve(listener), "accept")
 
     async def close(self) -> None:
         """Stop listening, and close all connections within half a second."""
-        server, self._server = self._server, None
-        accepting, self._accepting = self._accepting, None
-        runner, self._runner = self._runner, None
+        server = self._server
+        self._server = None
+        accepting = self._accepting
+        self._accepting = None
+        runner = self._runner
+        self._runner = None
+
         if server is not None:
-            # asyncio would leak a connection that it has accepted, but not yet attached to the server (gh-109564).
+            # WORKAROUND(Python 3.11): asyncio leaks a connection that it has accepted, but not yet attached to the
+            # server. Remove this pause when https://github.com/python/cpython/issues/109564 is fixed.
             with suppress(NotImplementedError):  # the loop of Windows has no readers
                 asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
             try:

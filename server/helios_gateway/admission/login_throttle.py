@@ -55,12 +55,16 @@ class LoginThrottle:
         self._rejections = rejections
         self._accounts = accounts
         self._now_s = now_s
+
         self._max_waiting = limits.logins_waiting
-        self._queues = {True: _LoginQueue(), False: _LoginQueue()}
+        self._known_address_queue = _LoginQueue()
+        self._new_address_queue = _LoginQueue()
+
         self._login_rate: RateLimiter[str] = RateLimiter(Rate(limits.logins_per_s, limits.logins_burst), limits.keys)
         policy = BackoffPolicy(limits.login_free, limits.login_wait_s, limits.login_longest_wait_s)
         self._backoff_by_address: FailureBackoff[str] = FailureBackoff(policy, limits.keys)
         self._backoff_by_user_and_address: FailureBackoff[tuple[str, str]] = FailureBackoff(policy, limits.keys)
+
         # An address that pauses whenever its free attempts are used up can continue at this rate forever.
         rate_per_address = limits.login_free / limits.login_longest_wait_s
         self._new_address_failures: RateLimiter[str] = RateLimiter(
@@ -68,6 +72,7 @@ class LoginThrottle:
         )
         self._reserve = _MAX_GUESSING_ADDRESSES * limits.login_free / 2
         self._suspects: FailureBackoff[str] = FailureBackoff(BackoffPolicy(0, _SUSPECT_S, _SUSPECT_S), limits.keys)
+
         self._known: dict[str, dict[str, None]] = {}
         self._read_known_s = -math.inf
         for username, address in accounts.logins():
@@ -93,12 +98,14 @@ class LoginThrottle:
         rejection = self._reject(name, address)
         if rejection is not None:
             return rejection
-        queue = self._queues[self._is_known(name, address)]
+
+        queue = self._known_address_queue if self._is_known(name, address) else self._new_address_queue
         if queue.semaphore.locked() and queue.waiting >= self._max_waiting:
             self._rejections.count_rejected_login(
                 "busy", address, f"{self._max_waiting} logins are waiting, so this one was rejected"
             )
             return http_protocol.retry_later(503, "Too many concurrent logins", 1.0)
+
         queue.waiting += 1
         try:
             await queue.semaphore.acquire()
@@ -114,6 +121,7 @@ class LoginThrottle:
             self._count(name, address, response)
         finally:
             queue.semaphore.release()
+
         if isinstance(response, LoginAnswer):
             await self._save_address(name, address)
         return response

@@ -11,7 +11,7 @@ from helios_system.portable import IS_WINDOWS
 from helios_system.root import open_secret
 
 CREDENTIAL: Final = "metrics-token"
-"""Not `metrics.token`, which is the credential of a cluster with the id `metrics`."""
+"""The name cannot be `metrics.token`, which is the credential of a cluster with the id `metrics`."""
 _TOKEN: Final = re.compile(rb"[!-~]{32,256}")
 _MAX_BYTES: Final = 1024
 
@@ -31,9 +31,13 @@ def read_metrics_token(file: str) -> str:
             characters.
     """
     folder = os.environ.get("CREDENTIALS_DIRECTORY")
-    if not file and not (folder and Path(folder, CREDENTIAL).exists()):
+    if file:
+        path = Path(file)
+    elif folder and Path(folder, CREDENTIAL).exists():
+        path = Path(folder, CREDENTIAL)
+    else:
         return ""
-    path = Path(file) if file else Path(folder or "", CREDENTIAL)
+
     try:
         mode = path.stat().st_mode
         if not stat.S_ISREG(mode):
@@ -42,6 +46,7 @@ def read_metrics_token(file: str) -> str:
             token = opened.read(_MAX_BYTES).strip()
     except OSError as error:
         raise MetricsTokenError(f"cannot read the metrics token {path}: {error.strerror or error}") from None
+
     if mode & stat.S_IRWXO and not IS_WINDOWS:
         advice = f"run `chmod o= {shlex.quote(str(path))}`"
         raise MetricsTokenError(f"other users can read or change the metrics token {path}: {advice}")

@@ -97,7 +97,8 @@ def _schema_as_sent(schema: Schema) -> Schema:
 def _without_null(schema: Schema) -> Schema:
     """Remove null from a property. The types of the protocol use None for "unknown", and such a field is never sent."""
     if schema.get("default", "") is not None:
-        # msgspec leaves the default as a tuple, which validators do not accept as an array.
+        # WORKAROUND(msgspec 0.23): it leaves the default as a tuple, which validators do not accept as an array.
+        # Remove this when it returns a list.
         return {**schema, "default": []} if schema.get("default") == () else schema
     kinds = [kind for kind in schema["anyOf"] if kind != _NULL]
     return kinds[0] if len(kinds) == 1 else {"anyOf": kinds}
@@ -301,7 +302,7 @@ OPERATIONS: Final = (
     Operation((OPENAPI_PATH,), "get", "This document", dict[str, Any], security=()),
     Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", dict[str, Any], security=()),
 )
-"""In the order in which a client needs them."""
+"""The operations, in the order in which a client needs them."""
 
 
 def _fault_operation() -> Operation:
@@ -355,16 +356,19 @@ def _types(operations: Iterable[Operation]) -> Iterable[Any]:
 
 
 def _operation_object(path: str, operation: Operation) -> dict[str, Any]:
+    parameters = [
+        {"name": name, "in": "query", "description": meaning, "schema": {"type": "string"}}
+        for name, meaning in operation.query.items()
+    ]
+    responses = {str(operation.status): _success_response(operation)}
+    responses |= {str(code): _error_response(operation, code) for code in sorted(operation.errors)}
+
     result: dict[str, Any] = {
         "operationId": f"{operation.method}{path.replace('/', '_').replace('.', '_')}",
         "summary": operation.summary,
         "security": [{scheme: []} if scheme else {} for scheme in operation.security],
-        "parameters": [
-            {"name": name, "in": "query", "description": meaning, "schema": {"type": "string"}}
-            for name, meaning in operation.query.items()
-        ],
-        "responses": {str(operation.status): _success_response(operation)}
-        | {str(code): _error_response(operation, code) for code in sorted(operation.errors)},
+        "parameters": parameters,
+        "responses": responses,
     }
     if operation.body is not None:
         result["requestBody"] = {"required": True, "content": _content(operation.body)}

@@ -12,7 +12,7 @@ MAX_PER_USER: Final = 16
 MAX_REQUESTS: Final = 64
 """These limits count requests until their response is sent, because each has a temporary file."""
 WAIT_S: Final = 45.0
-"""Less than the 60 s for which reverse proxies wait by default."""
+"""This is less than the 60 s for which reverse proxies wait by default."""
 TURN_S: Final = 10.0
 """If a part takes longer, the next one is created meanwhile."""
 _MAX_PER_CLUSTER: Final = 2

@@ -135,7 +135,10 @@ async def read_body(request: web.Request, timeout_s: float) -> bytes:
     it is not valid. These responses close the connection.
     """
     if not request.body_exists:
-        return b""  # aiohttp shares one reader for all empty bodies, whose chunks end only the first time
+        # WORKAROUND(aiohttp 3.14): it shares one reader for all empty bodies, whose chunks end only the first time.
+        # Remove this case when they end every time.
+        return b""
+
     body = bytearray()
     chunks = 0
     try:
@@ -165,10 +168,12 @@ def add_recording_route(
     async def send(request: web.Request) -> web.StreamResponse:
         claims = access.authorize(request, access.can_watch)
         http_protocol.require_method(request, "GET")
+
         times = [request.query.get(name, "") for name in ("since", "until")]
         since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
         if not 0 < until_ns - since_ns <= MAX_RECORDING_NS:
             return http_protocol.text(400, "since and until must be nanoseconds since the epoch, at most an hour apart")
+
         with ExitStack() as stack:
             try:
                 stack.enter_context(queue.admitted(claims.username, claims.sid))

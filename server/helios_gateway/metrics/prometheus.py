@@ -52,37 +52,25 @@ class Exposition(Collector):
 
     def _counters(self) -> Iterator[Metric]:
         metrics = self.metrics
+        yield _counter_by_label("logins", "Login attempts, by outcome", "outcome", metrics.logins, labels=LoginOutcome)
         yield _counter_by_label(
-            name="logins",
-            description="Login attempts, by outcome",
-            label="outcome",
-            counts=metrics.logins,
-            labels=LoginOutcome,
+            "refused", "Rejected connections and requests, by reason", "reason", metrics.refused, labels=RejectionReason
         )
+
         yield _counter_by_label(
-            name="refused",
-            description="Rejected connections and requests, by reason",
-            label="reason",
-            counts=metrics.refused,
-            labels=RejectionReason,
-        )
-        yield _counter_by_label(
-            name="abused",
-            description="Violations of limits on open sockets, by reason",
-            label="reason",
-            counts=metrics.abused,
-            labels=AbuseReason,
+            "abused", "Violations of limits on open sockets, by reason", "reason", metrics.abused, labels=AbuseReason
         )
         yield _counter_by_label(
             "sockets_closed", "Sockets that the server closed, by close code", "code", metrics.closed
         )
         yield _counter_by_label(
-            name="resumed",
-            description="Sockets that asked for missed messages, by outcome",
-            label="outcome",
-            counts=metrics.resumed,
+            "resumed",
+            "Sockets that asked for missed messages, by outcome",
+            "outcome",
+            metrics.resumed,
             labels=ResumeOutcome,
         )
+
         yield _counter_by_label(
             "messages_published",
             "Published messages, by type, however many clients received them",

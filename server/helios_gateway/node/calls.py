@@ -40,7 +40,9 @@ class LimitedCalls:
                 threading.Thread(target=self._call, args=(running,), name=self._thread_name, daemon=True).start()
             except RuntimeError as error:  # the process is ending, or has too many threads
                 return error
-            self._running, self._deadline_s = running, time.monotonic() + TIME_LIMIT_S
+            self._running = running
+            self._deadline_s = time.monotonic() + TIME_LIMIT_S
+
         if (left_s := self._deadline_s - time.monotonic()) > 0:
             loop = asyncio.get_running_loop()
             done = asyncio.Event()

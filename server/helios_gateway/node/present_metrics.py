@@ -18,13 +18,17 @@ class PresentMetrics:
     def update(self, changed: Mapping[str, Any]) -> bool:
         """Apply the `data` of a `custom_metrics` message, and return whether there was room for all of it."""
         with self._lock:
-            kept = []
-            for name, given in changed.items():
-                if given is None:
+            has_room = True
+            for name, value in changed.items():
+                if value is None:
                     self._count -= len(self._series.pop(name, ()))
-                else:
-                    kept += [self._keep(name, metric) for metric in (given if isinstance(given, list) else [given])]
-            return all(kept)
+                    continue
+
+                metrics = value if isinstance(value, list) else [value]
+                for metric in metrics:
+                    if not self._keep(name, metric):
+                        has_room = False
+            return has_room
 
     def data(self) -> dict[str, Any]:
         """Return the `data` of a `custom_metrics` message with all series."""

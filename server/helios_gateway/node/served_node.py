@@ -23,7 +23,9 @@ class ServedNode:
         converter: Checks what they return.
     """
 
-    description, is_simulated, admin = "one node", False, None
+    description = "one node"
+    is_simulated = False
+    admin = None
 
     def __init__(self, functions: Mapping[str, Callable[[], object]], converter: Converter) -> None:
         self.metrics = PresentMetrics()

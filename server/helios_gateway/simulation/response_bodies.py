@@ -165,7 +165,11 @@ def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
         "request_vote": [peer.request_vote for peer in records],
         "install_snapshot": [peer.install_snapshot for peer in records],
     }
-    return {rpc: _short_stats(combined(some)) for rpc, some in by_rpc.items() if any(record.count for record in some)}
+    return {
+        rpc: _short_stats(combined(rpc_records))
+        for rpc, rpc_records in by_rpc.items()
+        if any(record.count for record in rpc_records)
+    }
 
 
 def combined(records: Iterable[RpcRecord]) -> RpcRecord:

@@ -86,7 +86,8 @@ class SimulationClock:
         self._wall_ns.append(wall_ns)
         if len(self._wall_ns) > _MAX_CLOCK_POINTS:
             # Keep the first point, so that no time is converted to one before the start of the cluster.
-            del self._simulated_s[1 : _MAX_CLOCK_POINTS // 2], self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
+            del self._simulated_s[1 : _MAX_CLOCK_POINTS // 2]
+            del self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
 
     def resume(self, wall_ns: EpochNs) -> None:
         """Record a jump of the wall clock, if there was one. Call it before each step of the simulation.
@@ -111,6 +112,7 @@ class SimulationClock:
         index = bisect_left(self._simulated_s, simulated_s)
         if index == 0:
             return self._wall_ns[0] - round((self._simulated_s[0] - simulated_s) * 1e9)
+
         from_s = self._simulated_s[index - 1]
         from_ns = self._wall_ns[index - 1]
         if index < len(self._wall_ns):
@@ -119,6 +121,7 @@ class SimulationClock:
         else:
             to_s = self._now_s
             to_ns = self._now_ns
+
         if to_s <= from_s:
             return to_ns
         fraction = min(1.0, (simulated_s - from_s) / (to_s - from_s))
@@ -165,6 +168,8 @@ class SimulatedCluster:
         self._members = simulation.members()
         self._views: dict[str, NodeView] = {}
 
+    # What the gateway serves
+
     def members(self) -> tuple[str, ...]:
         """Return the names of all nodes, running or not."""
         return self._members
@@ -197,15 +202,17 @@ class SimulatedCluster:
         """Return the body of the response of `node` to a call below `/admin/cluster`."""
         return response_bodies.admin_body(call, self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
+    # Time and faults
+
     async def run(self) -> None:
         """Advance the simulation in real time until cancelled."""
         loop = asyncio.get_running_loop()
-        before = self.last_tick_s = loop.time()
+        self.last_tick_s = loop.time()
         while True:
+            previous_tick_s = self.last_tick_s
             await asyncio.sleep(TICK_S)
-            now = self.last_tick_s = loop.time()
-            self._advance(now - before)
-            before = now
+            self.last_tick_s = loop.time()
+            self._advance(self.last_tick_s - previous_tick_s)
 
     async def apply(self, fault: Fault) -> None:
         """Inject a fault or change the pace of time, and make the running nodes send their status.
@@ -229,6 +236,7 @@ class SimulatedCluster:
                 await self._step(seconds)
             case _:
                 events = self.inject(fault)
+
         restarted = {event.node for event in events if isinstance(event, Started | Stopped)}
         nodes = tuple(node for node in self._members if node not in restarted and self.is_running(node))
         self._notify(StateInvalidated(nodes))
@@ -260,6 +268,7 @@ class SimulatedCluster:
             events = self._simulation.advance(step_s)
             self._clock.advance(self._simulation.now_s, until_ns)
             self._publish(events)
+
         if is_present:
             self._clock.add_point(self._simulation.now_s, self.time_ns())
             self._is_paused = False
@@ -267,6 +276,7 @@ class SimulatedCluster:
     def _advance(self, elapsed_s: float) -> None:
         if self._is_paused or self._step_lock.locked():
             return
+
         elapsed_s = min(elapsed_s, _MAX_TICK_S)
         now_ns = self._now_ns()
         self._clock.resume(now_ns - round(elapsed_s * 1e9))
@@ -290,19 +300,22 @@ class SimulatedCluster:
     def _add_clock_point(self) -> None:
         self._clock.add_point(self._simulation.now_s, self._now_ns())
 
+    # Cached views and listeners
+
     def _view(self, node: str) -> NodeView:
-        view = self._views.get(node)
-        if view is None:
-            view = self._views[node] = self._simulation.view(node)
-        return view
+        if node not in self._views:
+            self._views[node] = self._simulation.view(node)
+        return self._views[node]
 
     def _publish(self, events: Iterable[SimulationEvent]) -> None:
         """Update the cached state, and notify the listeners of new events and removed nodes."""
         self._views.clear()
-        before, self._members = self._members, self._simulation.members()
+        old_members = self._members
+        self._members = self._simulation.members()
+
         for event in events:
             self._notify(_notice(event))
-        for node in before:
+        for node in old_members:
             if node not in self._members:
                 self._notify(NodeRemoved(node))
 

@@ -84,5 +84,7 @@ class Client:
 
 
 def _abort(transport: asyncio.Transport) -> None:
-    with suppress(AttributeError):  # asyncio raises it for some transports that are already closed
+    # WORKAROUND(Python 3.11): asyncio raises AttributeError for some transports that are already closed.
+    # Remove this function when no supported version does.
+    with suppress(AttributeError):
         transport.abort()

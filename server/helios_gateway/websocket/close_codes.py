@@ -5,7 +5,7 @@ from typing import Final
 GOING_AWAY: Final = 1001
 PROTOCOL_ERROR: Final = 1002
 INVALID_DATA: Final = 1007
-"""A text that is not valid UTF-8."""
+"""The client sent text that is not valid UTF-8."""
 TOO_BIG: Final = 1009
 TOKEN_EXPIRED: Final = 4401
 """Like HTTP 401: log in again."""

@@ -67,7 +67,8 @@ class RaftCluster(World):
 
     def take_events(self) -> list[SimulationEvent]:
         """Return the events since the last call, in order."""
-        events, self.events = self.events, []
+        events = self.events
+        self.events = []
         return events
 
     # State
@@ -192,11 +193,13 @@ class RaftCluster(World):
             FaultError: The node already exists, or the cluster has `MAX_MEMBERS` nodes.
         """
         if node is None:
-            node = next(name for name in (f"node{number}" for number in range(1, 1000)) if name not in self.servers)
+            names = (f"node{number}" for number in range(1, 1000))
+            node = next(name for name in names if name not in self.servers)
         if node in self.servers:
             raise FaultError("node", f"{node} already exists")
         if len(self.servers) >= MAX_MEMBERS:
             raise FaultError("node", f"the cluster already has {MAX_MEMBERS} nodes, which is the maximum")
+
         # A node that was removed and comes back keeps its disk, or it could vote twice in a term.
         self._create_node(node, self._removed.pop(node) if node in self._removed else Storage(Configuration(())))
         if is_started:
@@ -230,6 +233,7 @@ class RaftCluster(World):
         leader = self.leader
         if leader is None or leader.raft is None or leader.raft.leader_state is None:
             raise FaultError("node", "there is no leader")
+
         progress = leader.raft.leader_state.progress
         if node is None:
             running = [
@@ -238,11 +242,13 @@ class RaftCluster(World):
             if not running:
                 raise FaultError("node", "no other node is running")
             node = max(running, key=lambda peer: progress[peer].match_index)
+
         self._running_raft(node)
         if node == leader.id:
             raise FaultError("node", f"{node} is already the leader")
         if node not in leader.raft.configuration.voters:
             raise FaultError("node", f"{node} is not a member yet")
+
         leader.raft.transfer_leadership(node, self.event_queue.now)
         leader.update_timer()
 

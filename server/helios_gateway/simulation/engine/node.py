@@ -135,7 +135,8 @@ class SimulatedNode:
     def thaw(self) -> None:
         """Continue a frozen process. It first handles what has arrived meanwhile, then its timers."""
         self.is_frozen = False
-        backlog, self._backlog = self._backlog, []
+        backlog = self._backlog
+        self._backlog = []
         for handle in backlog:
             handle()
         self.update_timer()
@@ -204,7 +205,8 @@ class SimulatedNode:
         """
         if self.raft is not None and self.raft.deadline < self._timer_s:
             # The deadline of a process that was frozen can be in the past.
-            self._timer_s = at_s = max(self.raft.deadline, self._event_queue.now)
+            at_s = max(self.raft.deadline, self._event_queue.now)
+            self._timer_s = at_s
             self._event_queue.schedule(at_s, self._on_timer, at_s)
 
     def _on_timer(self, at_s: float) -> None:
@@ -227,10 +229,13 @@ class SimulatedNode:
         configuration = storage.configurations[-1][1]
         peers = [peer for peer in configuration.voters if peer != self.id]
         self._round_trips.expire(now)
-        applied = commit_index = raft.last_applied if raft else storage.snapshot.index
+
+        commit_index = raft.last_applied if raft else storage.snapshot.index
+        applied = commit_index
         if self.disk_delay_s and self._applied:
             self._drop_old_applied(now)
             applied = min(applied, self._applied[0][1])
+
         return NodeView(
             id=self.id,
             address=self.address,
@@ -306,7 +311,8 @@ class SimulatedNode:
 
         `Raft` calls this when it begins a snapshot.
         """
-        self._snapshot_started_s = now = self._event_queue.now
+        now = self._event_queue.now
+        self._snapshot_started_s = now
         duration_s = SNAPSHOT_SETUP_S + self.disk_delay_s + snapshot.size_bytes / self._disk_bytes_per_s
         self._event_queue.schedule(now + duration_s, self._on_snapshot_written, (self.raft, snapshot))
 

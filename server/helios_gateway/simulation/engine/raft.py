@@ -90,9 +90,10 @@ class LeaderState:
             last_index: The last index of the leader's log, which ends the first catch-up round.
             now: The current time, in simulated seconds.
         """
-        self.remove_peers_except({peer for peer, progress in self.progress.items() if progress.round_last_index < 0})
-        self.progress[peer] = progress = FollowerProgress(peer, last_index + 1, now)
-        progress.start_round(last_index, now)
+        voters = {name for name, progress in self.progress.items() if progress.round_last_index < 0}
+        self.remove_peers_except(voters)
+        self.progress[peer] = FollowerProgress(peer, last_index + 1, now)
+        self.progress[peer].start_round(last_index, now)
 
     def remove_peers_except(self, peers: set[str]) -> None:
         """Stop replicating to all other peers."""
@@ -159,16 +160,20 @@ class Raft:
         self.role = RaftState.FOLLOWER
         self.leader = ""
         self.leader_state: LeaderState | None = None
-        self.commit_index = self.last_applied = storage.snapshot.index
+        self.commit_index = storage.snapshot.index
+        self.last_applied = storage.snapshot.index
+
         self._environment = environment
         self._settings = settings
         self._rng = rng
+
         self._votes: set[str] = set()
         self._last_leader_contact_s = float("-inf")
         self._last_request_id = 0
         self._pending_snapshot: RaftSnapshot | None = None
-        # Without it, all servers would take their snapshots at the same time.
+        # Without this offset, all servers would take their snapshots at the same time.
         self._snapshot_stagger = int(rng.uniform(0.0, 0.4) * settings.snapshot_threshold)
+
         self._election_timeout_s = 0.0
         self.deadline = 0.0
         self._reset_election_timeout(now)
@@ -205,6 +210,7 @@ class Raft:
         elif isinstance(message, SnapshotReply):
             self._on_snapshot_reply(message, now)
         elif message.term == self.storage.term and self.leader_state is None and self._can_campaign():
+            # The only other message is `TimeoutNow`.
             self._campaign(now, is_transfer=True)
 
     def propose(self, put: Put) -> bool:
@@ -231,17 +237,22 @@ class Raft:
             True once the change is committed. Until then, repeat the call.
         """
         leader_state = self.leader_state
-        if leader_state is None or self.storage.configurations[-1][0] > self.commit_index:
+        configuration_index, _configuration = self.storage.configurations[-1]
+        if leader_state is None or configuration_index > self.commit_index:
             return False
+
         voters = self.configuration.voters
-        if (voter in voters) == is_add:
-            if not is_add:
-                leader_state.progress.pop(voter, None)
+        if is_add and voter in voters:
             return True
+        if not is_add and voter not in voters:
+            leader_state.progress.pop(voter, None)
+            return True
+
         # A leader may not know the latest configuration until an entry of its own term is committed. The thesis's
         # first version of single-server changes had this bug.
         if self.storage.log.term_at(self.commit_index) != self.storage.term:
             return False
+
         if is_add and not has_learner:
             leader_state.progress[voter] = FollowerProgress(voter, self.storage.log.last_index + 1, now)
             self._append_configuration(leader_state, Configuration(tuple(sorted({*voters, voter}))), now)
@@ -249,7 +260,8 @@ class Raft:
             if voter not in leader_state.progress:
                 leader_state.add_learner(voter, self.storage.log.last_index, now)
         elif len(voters) > 1:
-            self._append_configuration(leader_state, Configuration(tuple(v for v in voters if v != voter)), now)
+            other_voters = tuple(name for name in voters if name != voter)
+            self._append_configuration(leader_state, Configuration(other_voters), now)
         return False
 
     def reset_progress(self, peer: str, now: float) -> None:
@@ -276,14 +288,14 @@ class Raft:
         """Start a snapshot. Return False if one is being written, or if nothing was applied since the last one."""
         if self._pending_snapshot is not None or self.last_applied == self.storage.snapshot.index:
             return False
+
         index = self.last_applied
-        machine = self.machine
         self._pending_snapshot = RaftSnapshot(
             index=index,
             term=self.storage.log.term_at(index),
             configuration=self.storage.configuration_at(index),
-            values=dict(machine.values),
-            size_bytes=machine.size_bytes,
+            values=dict(self.machine.values),
+            size_bytes=self.machine.size_bytes,
         )
         self._environment.snapshot_started(self._pending_snapshot)
         return True
@@ -294,7 +306,8 @@ class Raft:
         Returns:
             False if nothing was saved: no snapshot was started, or the leader has sent a snapshot at least as new.
         """
-        snapshot, self._pending_snapshot = self._pending_snapshot, None
+        snapshot = self._pending_snapshot
+        self._pending_snapshot = None
         if snapshot is None or snapshot.index <= self.storage.snapshot.index:
             return False
         self.storage.save_snapshot(snapshot, self._settings.trailing_entries)
@@ -309,11 +322,12 @@ class Raft:
         self.deadline = now + self._election_timeout_s
 
     def _set_role(self, role: RaftState) -> None:
-        old, self.role = self.role, role
+        old_role = self.role
+        self.role = role
         if role is not RaftState.LEADER:
             self.leader_state = None
-        if old is not role:
-            self._environment.role_changed(old, role)
+        if old_role is not role:
+            self._environment.role_changed(old_role, role)
 
     def _become_follower(self, term: int, now: float) -> None:
         if term > self.storage.term:
@@ -327,15 +341,11 @@ class Raft:
 
     def _become_leader(self, now: float) -> None:
         self.leader = self.id
-        last_index = self.storage.log.last_index
-        self.leader_state = LeaderState(
-            {
-                peer: FollowerProgress(peer, last_index + 1, now)
-                for peer in self.configuration.voters
-                if peer != self.id
-            },
-            now + self._settings.election_max_s,
-        )
+        next_index = self.storage.log.last_index + 1
+        peers = [voter for voter in self.configuration.voters if voter != self.id]
+        progress = {peer: FollowerProgress(peer, next_index, now) for peer in peers}
+        self.leader_state = LeaderState(progress, next_quorum_check_s=now + self._settings.election_max_s)
+
         self._set_role(RaftState.LEADER)
         self.storage.append(LogEntry(self.storage.term, None))
         self._send_heartbeats(self.leader_state, now)
@@ -356,13 +366,14 @@ class Raft:
     def _campaign(self, now: float, *, is_transfer: bool) -> None:
         """Become a candidate in a new term and request votes."""
         storage = self.storage
-        log = self.storage.log
+        log = storage.log
         storage.term += 1
         storage.voted_for = self.id
         self.leader = ""
         self._votes = {self.id}
         self._set_role(RaftState.CANDIDATE)
         self._reset_election_timeout(now)
+
         if self._has_won():
             self._become_leader(now)
             return
@@ -380,6 +391,7 @@ class Raft:
         storage = self.storage
         if request.term > storage.term and (request.is_transfer or not self._has_active_leader(now)):
             self._become_follower(request.term, now)
+
         is_granted = request.term == storage.term and self._can_grant_vote(request)
         if is_granted:
             storage.voted_for = request.sender
@@ -416,6 +428,7 @@ class Raft:
                 self._become_follower(self.storage.term, now)
                 return
             leader_state.next_quorum_check_s = now + self._settings.election_max_s
+
         for progress in leader_state.progress.values():
             self._replicate(progress, now)
         if leader_state.transfer_target:
@@ -456,6 +469,7 @@ class Raft:
             # Send a heartbeat too, or the follower would start an election while it waits for the snapshot.
             prev_index = log.base_index
             prev_term = log.base_term
+
         request_id = self._next_request_id()
         self._environment.send_request(
             AppendEntries(
@@ -470,13 +484,15 @@ class Raft:
     def _on_append_reply(self, reply: AppendReply, now: float) -> None:
         storage = self.storage
         leader_state = self.leader_state
-        if reply.term != storage.term or leader_state is None:
-            if reply.term > storage.term:
-                self._become_follower(reply.term, now)
+        if reply.term > storage.term:
+            self._become_follower(reply.term, now)
+            return
+        if reply.term < storage.term or leader_state is None:
             return
         progress = leader_state.progress.get(reply.sender)
         if progress is None:
             return
+
         progress.last_contact_s = now
         if reply.is_success:
             if reply.index > progress.match_index:
@@ -493,13 +509,17 @@ class Raft:
         leader_state = self.leader_state
         if reply.term > self.storage.term:
             self._become_follower(reply.term, now)
-        elif leader_state is not None and reply.term == self.storage.term:
-            progress = leader_state.progress.get(reply.sender)
-            if progress is not None:
-                progress.last_contact_s = now
-                progress.next_snapshot_s = now
-                if reply.index > progress.match_index:
-                    self._on_match(leader_state, progress, reply.index, now)
+            return
+        if reply.term < self.storage.term or leader_state is None:
+            return
+        progress = leader_state.progress.get(reply.sender)
+        if progress is None:
+            return
+
+        progress.last_contact_s = now
+        progress.next_snapshot_s = now
+        if reply.index > progress.match_index:
+            self._on_match(leader_state, progress, reply.index, now)
 
     def _on_match(self, leader_state: LeaderState, progress: FollowerProgress, index: int, now: float) -> None:
         """Raise the match index of a follower to `index`, and then commit, promote or transfer if possible."""
@@ -508,8 +528,9 @@ class Raft:
             progress.next_index = index + 1
         if index > self.commit_index:
             self._advance_commit_index(leader_state, now)
+
         if self.leader_state is not leader_state:
-            return
+            return  # this server has just committed its own removal
         if 0 <= progress.round_last_index <= index:
             self._finish_round(leader_state, progress, now)
         if leader_state.transfer_target:
@@ -532,7 +553,9 @@ class Raft:
         log = self.storage.log
         entries = log.entries[self.last_applied - log.base_index : index - log.base_index]
         self.machine.apply(entries)
-        self.commit_index = self.last_applied = index
+        self.commit_index = index
+        self.last_applied = index
+
         if self.leader_state is not None:
             self._environment.committed(entries)
         if index - self.storage.snapshot.index >= self._settings.snapshot_threshold + self._snapshot_stagger:
@@ -591,6 +614,7 @@ class Raft:
             self._reply_to_append(request, is_success=False, index=log.last_index)
             return
         self._on_leader_contact(request.term, request.sender, now)
+
         prev_index = request.prev_index
         if prev_index > log.last_index:
             self._reply_to_append(request, is_success=False, index=log.last_index)
@@ -598,13 +622,13 @@ class Raft:
         if prev_index >= log.base_index and log.term_at(prev_index) != request.prev_term:
             self._reply_to_append(request, is_success=False, index=self._index_before_term_of(prev_index))
             return
+
         match_index = prev_index + len(request.entries)
         if request.entries:
             self._append_entries(request.entries, prev_index)
-        if request.commit_index > self.commit_index:
-            index = min(request.commit_index, match_index)
-            if index > self.commit_index:
-                self._commit(index)
+        commit_index = min(request.commit_index, match_index)
+        if commit_index > self.commit_index:
+            self._commit(commit_index)
         self._reply_to_append(request, is_success=True, index=match_index)
 
     def _append_entries(self, entries: tuple[LogEntry, ...], prev_index: int) -> None:
@@ -613,17 +637,18 @@ class Raft:
         Only a conflict truncates the log: an old request that arrives late must not delete newer entries.
         """
         storage = self.storage
-        log = self.storage.log
-        known = 0
+        log = storage.log
+        stored_count = 0
         for index, entry in enumerate(entries, prev_index + 1):
             if index > log.last_index:
                 break
             if index > log.base_index and log.term_at(index) != entry.term:
                 storage.truncate(index)
                 break
-            known += 1
-        if known < len(entries):
-            for entry in entries[known:]:
+            stored_count += 1
+
+        if stored_count < len(entries):
+            for entry in entries[stored_count:]:
                 storage.append(entry)
             self._update_configuration()
 
@@ -648,9 +673,11 @@ class Raft:
             if snapshot.index > self.commit_index:
                 storage.install_snapshot(snapshot)
                 self.machine = StateMachine(snapshot)
-                self.commit_index = self.last_applied = snapshot.index
+                self.commit_index = snapshot.index
+                self.last_applied = snapshot.index
                 self._environment.snapshot_installed(snapshot)
                 self._update_configuration()
+
         self._environment.send(
             SnapshotReply(self.id, request.sender, storage.term, request.request_id, self.commit_index)
         )

@@ -69,6 +69,7 @@ class Simulation:
     ) -> None:
         if not 1 <= nodes <= MAX_NODES:
             raise ValueError(f"a simulation starts with 1 to {MAX_NODES} nodes, not {nodes}")
+
         self._event_queue = EventQueue()
         # Each part has its own generator, so that the clients do not influence the network.
         self._cluster = RaftCluster(
@@ -80,6 +81,7 @@ class Simulation:
             raft_class=raft_class,
         )
         self._inspect = None if inspect is None else partial(inspect, self._cluster)
+
         if favourite is not None and (raft := self._cluster.servers[favourite].raft) is not None:
             raft.deadline = self._event_queue.now
             self._cluster.servers[favourite].update_timer()
@@ -87,6 +89,7 @@ class Simulation:
             if self._event_queue.now > START_TIMEOUT_S:
                 raise RuntimeError(f"the nodes do not follow a leader after {START_TIMEOUT_S:g} simulated seconds")
             self._run(0.1)
+
         Clients(self._cluster, random.Random(f"{seed} clients"))
         self._seed = seed
         if not is_calm:
@@ -144,8 +147,10 @@ class Clients:
         self._event_queue = cluster.event_queue
         self._rng = rng
         self._last_request_id = 0
-        self._sessions = self._target_sessions = 0
-        self._requests = self._errors = 0
+        self._sessions = 0
+        self._target_sessions = 0
+        self._requests = 0
+        self._errors = 0
         self._durations_s = deque[float](maxlen=REPORTED_DURATIONS)
         self._pending: dict[int, tuple[float, int]] = {}  # the time of each request, and its session
         self._period_s = rng.uniform(40.0, 70.0)
@@ -184,7 +189,8 @@ class Clients:
             raft = self._rng.choice(leaders).raft
         else:
             raft = None
-        self._last_request_id = request_id = self._last_request_id + 1
+        self._last_request_id += 1
+        request_id = self._last_request_id
         draw = self._rng.random()
         # With the square, a few keys are written much more often than the others.
         put = Put(request_id, int(draw * draw * KEY_COUNT), 200 + request_id * 37 % 600)
