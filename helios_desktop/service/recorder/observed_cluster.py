@@ -418,12 +418,11 @@ class ObservedCluster:
         if monitor is None or monitor.recording_path is None:
             return False
 
+        journal = monitor.recording_path  # the monitor can close its journal during the flush
         created_ns = time.time_ns()
         try:
             await monitor.flush_recording()
-            await in_thread(
-                partial(save, monitor.recording_path, target, created_ns, since_ns=since_ns, until_ns=until_ns)
-            )
+            await in_thread(partial(save, journal, target, created_ns, since_ns=since_ns, until_ns=until_ns))
         except NothingRecordedError:
             return False
         except RecordingError as error:

@@ -653,3 +653,21 @@ def test_promotion_is_not_pushed_to_clients_of_the_documented_protocol(tmp_path:
     for kind in ("added", "promoted"):
         cluster._publish(inferred("peer_change", "n4", PeerChange("n4", kind), tick(NS), None))
     assert notices == [NodeEvent(MAIN_NODE, PeerChange("n4", "added", ""))]
+
+
+async def test_history_can_be_read_while_the_monitor_closes_its_journal(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
+    config = ClusterConfig("orders", (parse_address(f"127.0.0.1:{free_port()}"),), ADMIN)
+    cluster = ObservedCluster(config, SettingsFile(tmp_path))
+    running = asyncio.create_task(cluster.run())
+    await until(lambda: bool(cluster._state.observers))
+
+    async def stop_during_flush(_monitor: Monitor) -> None:
+        running.cancel()
+        await asyncio.wait({running})
+
+    monkeypatch.setattr(Monitor, "flush_recording", stop_during_flush)
+    now_ns = time.time_ns()
+    assert await cluster.write_recording(tmp_path / "part.helios", now_ns - 60 * NS, now_ns + 60 * NS)
