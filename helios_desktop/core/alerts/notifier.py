@@ -180,8 +180,14 @@ class Notifier:
             # A standby has already waited before it added these entries.
             new_keys = entries.keys() - self._entries.keys()
             self._checks_due.update({(key, channel): LAG_CHECKS for key in new_keys for channel in channels})
-        deliveries = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
-        self._checks_due = Counter({delivery: self._checks_due[delivery] + 1 for delivery in deliveries})
+
+        old_counts = self._checks_due
+        self._checks_due = Counter()
+        for key, entry in entries.items():
+            for channel in channels:
+                if entry.due(channel):
+                    self._checks_due[key, channel] = old_counts[key, channel] + 1
+
         self._replace(entries)
 
     def _sends(self, entry: SentAlert) -> bool:

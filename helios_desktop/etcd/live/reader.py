@@ -386,11 +386,12 @@ def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int
 def _expected_contacts(memory: EtcdMemory) -> Mapping[str, Contact]:
     """Return the contacts between the leader and the others, by name. Followers send each other nothing."""
     names = memory.listed.names()
-    return {
-        names[peer_id]: replace(contact, quiet_ns=max(contact.quiet_ns or 0, memory.leader_ns))
-        for peer_id, contact in memory.contacts.items()
-        if memory.leader_id in (memory.member_id, peer_id)
-    }
+    contacts = {}
+    for peer_id, contact in memory.contacts.items():
+        if memory.leader_id in (memory.member_id, peer_id):
+            quiet_ns = max(contact.quiet_ns or 0, memory.leader_ns)
+            contacts[names[peer_id]] = replace(contact, quiet_ns=quiet_ns)
+    return contacts
 
 
 def _read_certificate(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
