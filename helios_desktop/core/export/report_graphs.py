@@ -573,14 +573,12 @@ def _fault_lane(rows: Sequence[Row], span: Range) -> Iterator[Bar]:
         x = percent(bar.since_ns, span)
         end = percent(bar.until_ns or span[1], span)
         if x < 100 and end > 0:
-            kind = "lost" if bar.is_critical else "affected"
-            title = " ".join(row.text for row in bar.rows[:_MAX_LINES])
             yield Bar(
-                kind=kind,
+                kind="lost" if bar.is_critical else "affected",
                 x=round(x, 2),
                 width=round(max(end - x, _MIN_WIDTH), 2),
                 text=bar.label,
-                title=title,
+                title=" ".join(row.text for row in bar.rows[:_MAX_LINES]),
                 since_ns=bar.since_ns,
             )
 

@@ -311,8 +311,8 @@ def _scope_text(query: Query, view: ViewContext) -> str:
 def _as_table(lines: Sequence[str]) -> str:
     """Return the main columns of CSV lines, aligned."""
     rows = csv.DictReader([csv_header(), *lines])
-    table = [list(_COLUMNS)]
-    table += ([row[name] for name in _COLUMNS] for row in rows)
+    body = [[row[name] for name in _COLUMNS] for row in rows]
+    table = [list(_COLUMNS), *body]
     widths = [max(map(len, column)) for column in zip(*table, strict=True)]
     return "\n".join(
         "  ".join(cell.ljust(width) for cell, width in zip(cells, widths, strict=True)).rstrip() for cells in table

@@ -266,11 +266,8 @@ def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberRepor
     Call this before `apply_metrics`, because each metric is compared with its previous value in the report.
     """
     old_metrics = {} if report.metrics is None else report.metrics.value.metrics
-    means = {}
-    for name, metric in metrics.items():
-        mean = metric.mean(old_metrics.get(name))
-        if mean is not None:
-            means[name] = mean
+    all_means = {name: metric.mean(old_metrics.get(name)) for name, metric in metrics.items()}
+    means = {name: mean for name, mean in all_means.items() if mean is not None}
     return replace(report, means=means) if means else report
 
 
