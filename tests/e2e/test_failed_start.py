@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from tests.e2e.without_qt import run
 from tests.support.programs import needs_qt
 from tests.support.systems import bare_environment, posix_processes
@@ -66,13 +67,18 @@ def test_screenshot_is_saved_but_fails_after_an_internal_error(tmp_path: Path) -
     [
         (["damaged.helios"], "damaged.helios"),
         (["missing.helios"], "missing.helios"),
+        (["prod"], "is not a TLS server name"),
         (["deleted cluster"], "No saved cluster named"),
         (["localhost:1", "--token-file", "token"], "Cannot read token"),
     ],
 )
 def test_without_a_terminal_the_start_page_shows_the_error(tmp_path: Path, arguments: list[str], message: str) -> None:
     (tmp_path / "damaged.helios").write_bytes(b"SQLite format 3\0")
-    _code, banner, err = run(["-c", PRINT_BANNER, *arguments], OFFSCREEN, tmp_path)
+    prod = SavedCluster(id="1", name="prod", addresses=("https://localhost:1",), tls_server_name="a b")
+    SavedClusters(tmp_path / "helios-desktop").save(prod)
+    environment = OFFSCREEN | {"XDG_CONFIG_HOME": str(tmp_path)}
+
+    _code, banner, err = run(["-c", PRINT_BANNER, *arguments], environment, tmp_path)
     assert message in banner
     assert message in err
 
@@ -84,6 +90,7 @@ def test_without_a_terminal_the_start_page_shows_the_error(tmp_path: Path, argum
         (["info", "missing.helios"], 1),
         (["--no-such-option"], 2),
         (["localhost:1", "--jump-host", "bastion"], 2),
+        (["localhost:1", "--password-file", __file__], 2),
     ],
 )
 def test_scripts_still_get_their_exit_code(tmp_path: Path, arguments: list[str], expected_code: int) -> None:

@@ -255,15 +255,18 @@ def _jump_hosts(source: SourceOptions, saved: SavedCluster, addresses: Sequence[
     try:
         return parse_jump_hosts(source.jump_host or saved.jump_host)
     except AddressError as error:
-        raise InvalidOptionError(str(error)) from None
+        error_type = InvalidOptionError if source.jump_host else InvalidSourceError
+        raise error_type(str(error)) from None
 
 
-def _server_name(text: str) -> str:
+def _server_name(source: SourceOptions, saved: SavedCluster) -> str:
+    text = source.tls_server_name or saved.tls_server_name
     try:
         return parse_server_name(text)
     except AddressError:
         message = f"“{text}” is not a TLS server name: specify the host name in the server's certificate."
-        raise InvalidOptionError(message) from None
+        error_type = InvalidOptionError if source.tls_server_name else InvalidSourceError
+        raise error_type(message) from None
 
 
 async def _is_local(address: Address, *, if_unknown: bool) -> bool:
@@ -337,7 +340,7 @@ def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
         ca_file=str(source.ca_file or saved.ca_file),
         cert_file=str(source.cert_file or saved.cert_file),
         key_file=str(source.key_file or "") if source.cert_file else saved.key_file,
-        server_name=_server_name(source.tls_server_name or saved.tls_server_name),
+        server_name=_server_name(source, saved),
         skips_verify=source.insecure_skip_tls_verify or saved.insecure_skip_tls_verify,
     )
 
@@ -365,7 +368,8 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
     if token:
         return Credentials(token=token)  # a login needs both a username and a password
     if password is not None:
-        raise MissingLoginError("A password needs a username: add --user NAME, or use a token instead.")
+        error_type = InvalidOptionError if source.password_file else MissingLoginError
+        raise error_type("A password needs a username: add --user NAME, or use a token instead.")
     return None
 
 
