@@ -6,9 +6,9 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Literal, NamedTuple, Self
 
 from helios_desktop.core.cluster.history.series import SeriesKey
-from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.shown import OnStartPage, Shown, is_same_cluster, source_of
 from helios_protocol.timestamps import NS, EpochNs
@@ -52,8 +52,8 @@ class Viewpoint:
     shown: Shown = field(default_factory=OnStartPage)
     at_ns: EpochNs | None = None
     paused_ns: EpochNs | None = None
-    range_s: SpanS | None = None
-    incident_range_s: SpanS | None = None
+    range_s: RangeS | None = None
+    incident_range_s: RangeS | None = None
     node: str | None = None
     row: Row | None = None
     origin: SeriesKey | Observation | None = None
@@ -63,7 +63,7 @@ class Viewpoint:
     isolated: Mapping[str, str] = field(default_factory=dict)
 
     @property
-    def zoom_s(self) -> SpanS | None:
+    def zoom_s(self) -> RangeS | None:
         """The fixed range of the graphs; None while they show the chosen length."""
         return self.incident_range_s or self.range_s
 
@@ -102,11 +102,11 @@ class Viewpoint:
             incident_range_s=_including(self.incident_range_s, at_ns / NS, present_ns / NS),
         )
 
-    def with_range(self, range_s: SpanS | None) -> Self:
+    def with_range(self, range_s: RangeS | None) -> Self:
         """Select a range for graphs and timeline. None returns to the chosen length."""
         return replace(self, range_s=range_s, incident_range_s=None)
 
-    def with_incident_range(self, range_s: SpanS) -> Self:
+    def with_incident_range(self, range_s: RangeS) -> Self:
         """Zoom only the graphs."""
         return replace(self, incident_range_s=range_s)
 
@@ -155,7 +155,7 @@ class Viewpoint:
         return replace(self, isolated=others if line is None else others | {graph: line})
 
 
-def bounded(range_s: SpanS, limits_s: SpanS) -> SpanS:
+def bounded(range_s: RangeS, limits_s: RangeS) -> RangeS:
     """Return a range of at least `MIN_RANGE_S`, moved into the limits, and shortened only if it is longer than they.
 
     Args:
@@ -170,7 +170,7 @@ def bounded(range_s: SpanS, limits_s: SpanS) -> SpanS:
     return start_s, start_s + length_s
 
 
-def _including(range_s: SpanS | None, at_s: float, present_s: float) -> SpanS | None:
+def _including(range_s: RangeS | None, at_s: float, present_s: float) -> RangeS | None:
     if range_s is None or range_s[0] <= at_s <= range_s[1]:
         return range_s
     half_s = (range_s[1] - range_s[0]) / 2

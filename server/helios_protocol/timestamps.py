@@ -10,11 +10,25 @@ The Go gateway's uptime statistics have `1d4h5s`, without parts that are zero, a
 import re
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from enum import Enum, auto
 from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import Annotated, Final, TypeAlias
 
-EpochNs: TypeAlias = int
-"""A point in time, in nanoseconds since the Unix epoch. A duration is a plain `int`."""
+
+class TimeKind(Enum):
+    """What a number of nanoseconds means, and so how it changes when this machine's clock is corrected."""
+
+    INSTANT = auto()
+    DURATION = auto()
+    OFFSET = auto()
+
+
+EpochNs: TypeAlias = Annotated[int, TimeKind.INSTANT]
+"""A point in time, in nanoseconds since the Unix epoch."""
+DurationNs: TypeAlias = Annotated[int, TimeKind.DURATION]
+"""A length of time, in nanoseconds."""
+OffsetNs: TypeAlias = Annotated[int, TimeKind.OFFSET]
+"""Another machine's clock minus this machine's, in nanoseconds."""
 
 _RFC3339 = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?:([Zz])|([+-])(\d\d):?(\d\d))\Z", re.ASCII

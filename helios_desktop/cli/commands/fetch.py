@@ -26,6 +26,7 @@ from helios_desktop.core.journal.files import RecordingError, check_recording
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import concatenate
@@ -134,7 +135,7 @@ async def _fetch_until_signal(
     return parts
 
 
-def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
+def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
     """Return the first and the last time to fetch. Raises `InstantError`.
 
     Without a date, `until` is the last such time before now, and `since` the last one before `until`.

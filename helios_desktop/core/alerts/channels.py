@@ -28,7 +28,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
-from helios_protocol.timestamps import NS, format_timestamp
+from helios_protocol.timestamps import NS, EpochNs, format_timestamp
 from helios_system.portable import split_command, system_reason
 from helios_system.root import UntrustedError, check_trusted
 from helios_system.tasks import error_name
@@ -48,7 +48,7 @@ _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
 """Matches links. Our texts have none, but a server can put a link into a name, and another recorder into any text."""
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
 """Matches a shell variable or a URL in place of a program. Both can be secret, and errors name the program."""
-_Time = Annotated[int, Meta(ge=0, le=2**63 - 1)]
+_Time = Annotated[EpochNs, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)
 

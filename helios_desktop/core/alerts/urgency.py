@@ -83,7 +83,9 @@ def _unannounced_outages(incident: Incident) -> int:
     for outage in incident.outages:
         if not outage.is_serious or outage.ended_ns is None:
             continue
-        spans = [span for span in critical if outage.began_ns[0] <= span.last_ns and span.found_ns <= outage.ended_ns]
+        spans = [
+            span for span in critical if outage.began_ns.earliest <= span.last_ns and span.found_ns <= outage.ended_ns
+        ]
         if not _has_lasted(spans):
             count += 1
     return count

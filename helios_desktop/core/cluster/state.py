@@ -9,7 +9,7 @@ All `*_ns` are nanoseconds; times are those of this machine's clock, since the U
 from collections.abc import Iterable, Mapping
 from enum import StrEnum, auto
 from types import MappingProxyType
-from typing import Final
+from typing import Annotated, Final
 
 from msgspec import Struct, field
 
@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_protocol.messages import Snapshot, Stats, UptimeHistory
-from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, TimeKind
 from helios_protocol.topics import Topic
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
@@ -168,9 +168,9 @@ class Traffic(Struct, frozen=True, gc=False):
     """Always has every topic, in the order of `Topic`."""
     rate_samples: tuple[RateSample, ...] = ()
     """The message counts at the last ticks, oldest first."""
-    rtt_ns: int | None = None
+    rtt_ns: DurationNs | None = None
     """The round trip time of the last ping."""
-    clock_offset_ns: int | None = None
+    clock_offset_ns: OffsetNs | None = None
     """The server's clock minus ours at the last ping, as the smallest possible offset; 0 if within the round trip."""
 
     @property
@@ -375,9 +375,9 @@ class NodeState(Struct, frozen=True, gc=False):
         reported_ns: When the member's own server sent that status; None if it never did.
         is_stale: The term, the indices, the uptime and the snapshot are old, and must not look current.
         lag: How many committed entries the member lacks, by the leader's match index or by its own status.
-        lag_ns: When the newest report behind `lag` arrived. This is not a duration.
+        lag_ns: When the newest report behind `lag` arrived.
         latency: AppendEntries round trips from the leader to the member; None for the leader.
-        latency_ns: When `latency` was reported. This is not a duration.
+        latency_ns: When `latency` was reported.
         uptime_ns: The uptime of the running process, as last reported.
         history: Starts, stops, crashes and elections in the past, if they were reported.
         snapshot: The last snapshot that the member reported.
@@ -392,10 +392,10 @@ class NodeState(Struct, frozen=True, gc=False):
     reported_ns: EpochNs | None = None
     is_stale: bool = True
     lag: int | None = None
-    lag_ns: int | None = None
+    lag_ns: EpochNs | None = None
     latency: Stats | None = None
-    latency_ns: int | None = None
-    uptime_ns: int | None = None
+    latency_ns: EpochNs | None = None
+    uptime_ns: DurationNs | None = None
     history: UptimeHistory | None = None
     snapshot: Sourced[Snapshot] | None = None
 
@@ -541,12 +541,12 @@ class LastSeen(Struct, frozen=True, gc=False):
         started_ns: When each member's process had started, by member name.
     """
 
-    at_ns: Int64
+    at_ns: Annotated[Int64, TimeKind.INSTANT]
     members: tuple[str, ...] = ()
     leader: str | None = None
     term: int | None = None
     commit_index: int = 0
-    started_ns: Mapping[str, Int64] = field(default_factory=dict)
+    started_ns: Mapping[str, Annotated[Int64, TimeKind.INSTANT]] = field(default_factory=dict)
 
 
 class Outdated(StrEnum):

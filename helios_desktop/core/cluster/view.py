@@ -56,6 +56,7 @@ from helios_desktop.core.model.health import (
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import MONITOR, Cause, Kind, Observation
 from helios_desktop.core.model.report import MemberReport, Role
+from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
@@ -468,7 +469,7 @@ def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tu
     return tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level)))
 
 
-def _was_healthy(state: ClusterState) -> tuple[int, int] | None:
+def _was_healthy(state: ClusterState) -> RangeNs | None:
     health = state.health
     if health.level is Health.HEALTHY:
         return health.since_ns or state.now_ns, state.now_ns
@@ -524,7 +525,7 @@ def _leader_events(
     old = before.leaderships[-1] if before.leaderships else None
     old_outage = before.outages[-1] if before.outages else None
     outage = after.outages[-1] if after.outages and after.outages[-1] != old_outage else None
-    began_ns = outage.began_ns[0] if outage is not None and outage.is_begin_seen else None
+    began_ns = outage.began_ns.earliest if outage is not None and outage.is_begin_seen else None
 
     was_leaderless = old_outage is not None and old_outage.ended_ns is None and old_outage.is_leaderless
     is_leaderless = outage is not None and outage.is_leaderless and after.health.leader is None

@@ -19,7 +19,7 @@ from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
-from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, Range, chart
+from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, chart
 from helios_desktop.core.export.report_reading import RecordedRange, read_range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.journal.manifest import Manifest
@@ -37,6 +37,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.observation import Observation, as_quoted
 from helios_desktop.core.model.sentences import capitalized, plural
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
@@ -220,7 +221,7 @@ def _end_state(incident: ReportedIncident) -> ClusterState:
     return incident.session.end if incident.row.is_open else replace(incident.session.end, open_incidents=())
 
 
-def _overlap(wanted: Range, span: Range) -> Range:
+def _overlap(wanted: RangeNs, span: RangeNs) -> RangeNs:
     since_ns = max(wanted[0], span[0])
     until_ns = min(wanted[1], span[1])
     return (since_ns, until_ns) if since_ns < until_ns else span

@@ -18,11 +18,12 @@ from helios_desktop.core.cluster.rules.catalog import GRAPHS, rules_for
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, takes_part
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export.report_graphs import Curves, Range
+from helios_desktop.core.export.report_graphs import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.sentences import members_text, names_text, plural
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
@@ -78,7 +79,7 @@ class Checked:
     lines: Sequence[str]
 
 
-def checked_curves(span: Range, source: str) -> list[Curves]:
+def checked_curves(span: RangeNs, source: str) -> list[Curves]:
     """Return one empty `Curves` per graph that the rules of a source check, for `RecordedRange.fill`.
 
     Args:

@@ -22,11 +22,12 @@ from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, s
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
 from helios_desktop.core.graphs.periods import Period, SeriesSource, senders_of
-from helios_desktop.core.graphs.samples import Samples, SpanS, usual_value, values_at
+from helios_desktop.core.graphs.samples import Samples, usual_value, values_at
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
+from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
@@ -50,11 +51,9 @@ _MIN_WIDTH: Final = 0.15
 """A shorter part of a lane gets this width in percent, or joins the part before it if that looks the same."""
 _NAMED_WIDTH: Final = 2
 """A time without a leader gets a label from this width in percent on, even if the label is wider."""
-Range = tuple[EpochNs, EpochNs]
-"""A time range consists of its start and its end, which is excluded."""
 
 
-def percent(at_ns: EpochNs, span: Range) -> float:
+def percent(at_ns: EpochNs, span: RangeNs) -> float:
     """Return the position of `at_ns` in `span` (start, end), limited to 0 to 100."""
     return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
 
@@ -66,7 +65,7 @@ class AxisLabel(NamedTuple):
     text: str
 
 
-def axis_ticks(span: Range, clock: TimeFormatter) -> list[AxisLabel]:
+def axis_ticks(span: RangeNs, clock: TimeFormatter) -> list[AxisLabel]:
     """Return the labels of the time axis, at round times of the report's zone.
 
     `span` is the start and the end of the axis. `clock` supplies the zone.
@@ -113,7 +112,7 @@ def _periods(summary: RangeSummary) -> Iterator[Period]:
         )
 
 
-def _lane(parts: Iterable[Part], span: Range, clock: TimeFormatter) -> list[Bar]:
+def _lane(parts: Iterable[Part], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
     bars: list[Bar] = []
     for part in parts:
         if part.since_ns < span[1]:
@@ -123,7 +122,7 @@ def _lane(parts: Iterable[Part], span: Range, clock: TimeFormatter) -> list[Bar]
     return bars
 
 
-def add_bar(bars: list[Bar], kind: str, times: Range, span: Range, clock: TimeFormatter, name: str) -> None:
+def add_bar(bars: list[Bar], kind: str, times: RangeNs, span: RangeNs, clock: TimeFormatter, name: str) -> None:
     """Append a bar to a lane, or extend the last bar if it is adjacent and looks the same.
 
     Args:
@@ -167,7 +166,7 @@ class Curve:
         first: The first sample of each column. Unlike the extremes, these show what is usual.
     """
 
-    def __init__(self, span: Range) -> None:
+    def __init__(self, span: RangeNs) -> None:
         self._span = span
         self._last_s = -math.inf
         self.samples = 0
@@ -240,14 +239,14 @@ class Curve:
         times_s = self._span[0] / NS + (columns + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[columns].ravel(), np.empty(0))
 
-    def usual(self, unusual: Sequence[SpanS]) -> float | None:
+    def usual(self, unusual: Sequence[RangeS]) -> float | None:
         """Return the `usual_value` outside of these times."""
         has_sample = np.isfinite(self._low[self.columns])
         times_s = self.extremes().times_s[::2]
         values = self.first[self.columns]
         return usual_value(Samples(times_s[has_sample], values[has_sample], np.empty(0)), unusual)
 
-    def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: SpanS = (0, math.inf)) -> str:
+    def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: RangeS = (0, math.inf)) -> str:
         """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
 
         Args:
@@ -289,7 +288,7 @@ class Curves:
         keys: The `GraphDefinition.key` of each graph, in display order.
     """
 
-    def __init__(self, span: Range, keys: Sequence[str]) -> None:
+    def __init__(self, span: RangeNs, keys: Sequence[str]) -> None:
         self.span = span
         self.keys = keys
         self._curves: dict[SeriesKey, Curve] = {}
@@ -390,12 +389,12 @@ class ReportGraph(NamedTuple):
 def graph(
     definition: GraphDefinition,
     lines: Lines,
-    span: Range,
+    span: RangeNs,
     colours: Mapping[str, MemberColour],
-    during: Range | None,
+    during: RangeNs | None,
     affected: tuple[str, ...] = (),
     *,
-    unusual: Sequence[SpanS] = (),
+    unusual: Sequence[RangeS] = (),
     senders: Sequence[tuple[float, str]] = ((0, ""),),
 ) -> ReportGraph:
     """Lay out one graph of the report.
@@ -442,7 +441,7 @@ def graph(
 
 
 def _graph_row(
-    definition: GraphDefinition, lines: Lines, span: Range, during: Range | None, affected: tuple[str, ...]
+    definition: GraphDefinition, lines: Lines, span: RangeNs, during: RangeNs | None, affected: tuple[str, ...]
 ) -> GraphRow:
     """Load the extremes of the curves into the window's model of a graph, which computes the axis and the reading."""
     focus_s = None
@@ -568,7 +567,7 @@ def chart(
     )
 
 
-def _fault_lane(rows: Sequence[Row], span: Range) -> Iterator[Bar]:
+def _fault_lane(rows: Sequence[Row], span: RangeNs) -> Iterator[Bar]:
     for bar in fault_bars(rows):
         x = percent(bar.since_ns, span)
         end = percent(bar.until_ns or span[1], span)
@@ -583,7 +582,7 @@ def _fault_lane(rows: Sequence[Row], span: Range) -> Iterator[Bar]:
             )
 
 
-def _shades(all_bands: Sequence[Band], span: Range, clock: TimeFormatter) -> list[Bar]:
+def _shades(all_bands: Sequence[Band], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
     """Return the times without data or without writes. Of those in the same place, only the longest is kept."""
     bars: dict[tuple[str, int, int], Bar] = {}
     for band in sorted(all_bands, key=lambda band: band.until_ns - band.since_ns):
@@ -597,7 +596,7 @@ def _shades(all_bands: Sequence[Band], span: Range, clock: TimeFormatter) -> lis
             since_ns, until_ns = band.proved_ns
             kind = "stop"
             text = band.outage.text
-            title = f"{clock.time(band.outage.began_ns[1])}: {band.outage.phrase}"
+            title = f"{clock.time(band.outage.began_ns.latest)}: {band.outage.phrase}"
         else:
             continue
 

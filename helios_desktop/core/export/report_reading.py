@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.progress import Job
-from helios_desktop.core.export.report_graphs import Curves, Range
+from helios_desktop.core.export.report_graphs import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.graphs.query import recorded_runs, series_of
 from helios_desktop.core.journal.copying import TimeSlice, split_at_holes, time_slices
@@ -26,6 +26,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, Within
 from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.reprocess import slice_start
 from helios_desktop.core.recordings.state_at import all_roles
 from helios_protocol.timestamps import EpochNs
@@ -49,7 +50,7 @@ class RecordedRange:
 
     reader: JournalReader
     manifest: Manifest
-    span: Range
+    span: RangeNs
     summary: RangeSummary
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
@@ -95,7 +96,7 @@ def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None,
         yield RecordedRange(reader, manifest, span, report_summary.summarize_range(sessions, missing))
 
 
-def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:
+def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> RangeNs:
     """Return the recorded part of the requested range. It is never empty, because positions are relative to it."""
     if manifest.first_ns is None or manifest.last_ns is None:
         first_ns = since_ns or until_ns or time.time_ns()
@@ -108,7 +109,7 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
     return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
 
 
-def _read_session(reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, job: Job) -> RecordedPart:
+def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_last: bool, job: Job) -> RecordedPart:
     """Return the session of one part."""
     begin = slice_start(reader, part, job.step)
     after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)

@@ -12,6 +12,7 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
@@ -27,7 +28,7 @@ class Band(NamedTuple):
     since_ns: EpochNs
     until_ns: EpochNs
     outage: Outage | None = None
-    proved_ns: tuple[EpochNs, EpochNs] | None = None
+    proved_ns: RangeNs | None = None
 
     @property
     def text(self) -> str:
@@ -93,6 +94,6 @@ def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) 
     is_suspected = not outage.is_proved and outage.is_lasting
     is_going_on = outage.ended_ns is None and (is_stopped or is_suspected)
     proved_until_ns = end_ns if is_going_on else min(outage.lasted_until_ns, end_ns)
-    proved_ns = max(outage.began_ns[1], first_ns), proved_until_ns
+    proved_ns = max(outage.began_ns.latest, first_ns), proved_until_ns
     is_red = outage.is_harmful and proved_ns[0] <= proved_ns[1]
-    return Band(max(outage.began_ns[0], first_ns), end_ns, outage, proved_ns if is_red else None)
+    return Band(max(outage.began_ns.earliest, first_ns), end_ns, outage, proved_ns if is_red else None)

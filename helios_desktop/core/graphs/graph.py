@@ -21,7 +21,6 @@ from helios_desktop.core.graphs.samples import (
     Point,
     Polyline,
     Samples,
-    SpanS,
     evenly_spread,
     growth,
     joined,
@@ -40,6 +39,7 @@ from helios_desktop.core.graphs.samples import (
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.times import RangeS
 from helios_protocol.names import name_order
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
@@ -72,13 +72,13 @@ class VisibleData(NamedTuple):
     now_ns: int
     state: ClusterState
     stopped: str = ""
-    focus_s: SpanS | None = None
+    focus_s: RangeS | None = None
     pointed_ns: int | None = None
     node: str | None = None
     blind_ns: int | None = None
     affected: tuple[str, ...] = ()
     placeholder: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
-    unusual: Sequence[SpanS] = ()
+    unusual: Sequence[RangeS] = ()
     selected_state: ClusterState | None = None
 
     @property
@@ -222,7 +222,7 @@ class GraphRow:
         """Whether the subscription that the graph needs is turned off at the end of the time range."""
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
-    def gaps(self, bands: Sequence[SpanS]) -> Iterator[SpanS]:
+    def gaps(self, bands: Sequence[RangeS]) -> Iterator[RangeS]:
         """Yield (start, end) of each unexplained gap in the visible data, in seconds since the epoch.
 
         Gaps during which the graph's subscription was turned off are skipped.

@@ -20,7 +20,7 @@ from helios_desktop.core.model.sentences import members_text, plural
 from helios_protocol.message_types import SUBSCRIPTIONS
 from helios_protocol.messages import Body, PeerChange, Snapshot, StateChange
 from helios_protocol.names import sorted_names
-from helios_protocol.timestamps import NS, EpochNs, timestamp_or_none
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 from helios_protocol.topics import Topic
 
 
@@ -240,8 +240,8 @@ class NodeRestarted(Struct, frozen=True, gc=False):
     """The body of a `node_restarted` event: a node's uptime fell from `old_uptime_ns` to `new_uptime_ns`."""
 
     node_id: str
-    old_uptime_ns: int
-    new_uptime_ns: int
+    old_uptime_ns: DurationNs
+    new_uptime_ns: DurationNs
 
     def summary(self, _event_type: str) -> str:
         """Return a line like `node1 restarted: up 3 s, before at least 2 h`."""

@@ -14,7 +14,8 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Clue, Votes
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
-from helios_protocol.timestamps import EpochNs
+from helios_desktop.core.model.times import RangeNs
+from helios_protocol.timestamps import DurationNs, EpochNs
 
 
 class Health(StrEnum):
@@ -186,7 +187,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     detail: str = ""
     value: float | None = None
     severity: Severity | None = None
-    lingers_ns: int = 0
+    lingers_ns: DurationNs = 0
     clues: tuple[Clue, ...] = ()
     cause: str = ""
     headline: str = ""
@@ -236,7 +237,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     reasons: tuple[Reason, ...] = ()
     blind_spot: str = ""
     is_partial: bool = False
-    was_healthy_ns: tuple[EpochNs, EpochNs] | None = None
+    was_healthy_ns: RangeNs | None = None
     """While the level is unknown: start and end of the healthy time just before, if there was one."""
 
     @property

@@ -11,8 +11,9 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence, members_text
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.names import sorted_names
-from helios_protocol.timestamps import NS, EpochNs, timestamp_or_none
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
@@ -67,7 +68,7 @@ class Outage(Struct, frozen=True, gc=False):
         unobserved: If it is not proved: the other voters.
     """
 
-    began_ns: tuple[EpochNs, EpochNs]
+    began_ns: TimeBounds
     lasted_until_ns: EpochNs = field(name="lasted_ns")
     ended_ns: EpochNs | None = None
     is_leaderless: bool = False
@@ -77,7 +78,7 @@ class Outage(Struct, frozen=True, gc=False):
     is_refused: bool = False
     is_unapplied: bool = False
     may_be_over: bool = False
-    earlier_ns: int = 0
+    earlier_ns: DurationNs = 0
     observed: tuple[str, ...] = ()
     unobserved: tuple[str, ...] = ()
 
@@ -144,14 +145,14 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def shortest_ns(self) -> int:
         """The outage's minimum duration: from its latest possible start to `lasted_until_ns`, and never negative."""
-        return max(0, self.lasted_until_ns - self.began_ns[1])
+        return max(0, self.lasted_until_ns - self.began_ns.latest)
 
     @property
     def longest_ns(self) -> int | None:
         """How long it lasted at most; None while it lasts, or if its beginning was not seen."""
         if self.ended_ns is None or not self.is_begin_seen:
             return None
-        return max(self.shortest_ns, self.ended_ns - self.began_ns[0] + self.earlier_ns)
+        return max(self.shortest_ns, self.ended_ns - self.began_ns.earliest + self.earlier_ns)
 
     @property
     def weight(self) -> tuple[bool, int]:
@@ -184,7 +185,7 @@ class Outage(Struct, frozen=True, gc=False):
         outage has ended.
         """
         return {
-            "since": timestamp_or_none(self.began_ns[0]),
+            "since": timestamp_or_none(self.began_ns.earliest),
             "until": timestamp_or_none(self.ended_ns),
             "outage_s": self.range_s,
             "proved": self.is_proved,
@@ -196,7 +197,7 @@ class Outage(Struct, frozen=True, gc=False):
         earliest_ns, latest_ns = self.began_ns
         if earliest_ns >= ended_ns:
             return self
-        return replace(self, began_ns=(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
+        return replace(self, began_ns=TimeBounds(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
 
     def among(self, count: int) -> str:
         """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`.
@@ -334,7 +335,7 @@ class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_de
     """When the rule last fired. `found_ns` is when it first fired."""
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
     """For how long the rule was seen to fire. Time in which the monitor slept hardly counts."""
-    lingers_ns: int = 0
+    lingers_ns: DurationNs = 0
     """For how long the rule keeps firing after the trouble."""
 
     is_open: bool = True
@@ -548,7 +549,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """The spans, without the alarms about `withdrawn_outages`."""
         if not self.withdrawn_outages:
             return self.spans
-        periods = [(outage.began_ns[0], outage.ended_ns or 0) for outage in self.withdrawn_outages]
+        periods = [(outage.began_ns.earliest, outage.ended_ns or 0) for outage in self.withdrawn_outages]
 
         def is_withdrawn(span: Span) -> bool:
             return span.cause == "silent_quorum" and any(since <= span.found_ns <= until for since, until in periods)
@@ -560,7 +561,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """When the first fault or outage began, in epoch nanoseconds. It can change while the incident is open."""
         if not self.outages:
             return self.faults[0].since_ns
-        return min(self.faults[0].since_ns, self.outages[0].began_ns[1])
+        return min(self.faults[0].since_ns, self.outages[0].began_ns.latest)
 
     @property
     def is_begin_seen(self) -> bool:
@@ -605,7 +606,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """The middle of the longest outage, or else of the main fault, since the Unix epoch."""
         outage = self.outage
         if outage is not None and outage.shortest_ns:
-            return outage.began_ns[1] + outage.shortest_ns // 2
+            return outage.began_ns.latest + outage.shortest_ns // 2
         fault = self.main
         return (fault.since_ns + (fault.until_ns or fault.since_ns)) // 2
 

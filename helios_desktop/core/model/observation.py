@@ -15,7 +15,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text
-from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, TimeKind, parse_timestamp
 
 STATUS_PERIOD_S: Final = 5.0
 """How often a Helios gateway sends a status (guide, "Status Update")."""
@@ -61,7 +61,7 @@ class Observation(Struct, frozen=True, gc=False):
 
     observer: str
     epoch: int
-    received_ns: Int64
+    received_ns: Annotated[Int64, TimeKind.INSTANT]
     kind: Kind
     text: str = ""
     source: str = ""
@@ -284,7 +284,7 @@ def connection_change(observation: Observation) -> ConnectionChange:
 class ClockChange(Struct, frozen=True, gc=False):
     """This machine's clock was corrected by `by_ns`, which is negative if it was set back."""
 
-    by_ns: int
+    by_ns: DurationNs
 
     def summary(self, _event_type: str) -> str:
         """Return a line like `this machine's clock was set back by 14 s`."""

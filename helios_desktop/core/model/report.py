@@ -27,7 +27,7 @@ from helios_protocol.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_protocol.timestamps import NS, EpochNs
+from helios_protocol.timestamps import NS, DurationNs, EpochNs
 
 T = TypeVar("T")
 
@@ -123,8 +123,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     has_connection: bool = True
     lists_servers: bool = False
     detects_freeze: bool = False
-    status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
-    contact_timeout_ns: int = 4 * NS
+    status_period_ns: Annotated[DurationNs, Meta(gt=0)] = STATUS_PERIOD_NS
+    contact_timeout_ns: DurationNs = 4 * NS
     slowdown: Slowdown = 1
     has_topics: bool = True
     pushes_changes: bool = True
@@ -447,8 +447,8 @@ class Restart(Struct, frozen=True, gc=False):
     """
 
     after_ns: EpochNs
-    old_uptime_ns: int | None = None
-    new_uptime_ns: int | None = None
+    old_uptime_ns: DurationNs | None = None
+    new_uptime_ns: DurationNs | None = None
 
 
 class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):

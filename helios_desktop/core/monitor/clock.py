@@ -2,14 +2,15 @@
 
 import time
 from collections.abc import Callable, Mapping
-from typing import Any, Final, TypeVar
+from functools import cache
+from typing import Any, Final, TypeVar, get_args, get_type_hints
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import Kind, Observation, connection_change, connection_observation
 from helios_desktop.core.model.report import Sourced
-from helios_protocol.timestamps import EpochNs
+from helios_protocol.timestamps import DurationNs, EpochNs, TimeKind
 from helios_system.portable import elapsed_ns
 
 
@@ -23,48 +24,63 @@ def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], Ep
     return lambda: offset_ns + elapsed_ns()
 
 
-DURATIONS: Final = frozenset(
-    {
-        *("by_ns", "contact_timeout_ns", "new_uptime_ns", "offset_error_ns", "old_uptime_ns", "rtt_ns"),
-        *("earlier_ns", "lingers_ns", "status_period_ns", "uptime_ns"),
-    }
-)
-"""Fields in nanoseconds that are not times. Every other field whose name ends in `_ns` is a time."""
-_OFFSET: Final = "clock_offset_ns"
-"""The gateway's clock minus ours, so it changes in the opposite direction."""
+_DIRECTIONS: Final = {TimeKind.INSTANT: 1, TimeKind.DURATION: 0, TimeKind.OFFSET: -1}
 
 T = TypeVar("T")
 
 
-def shifted(value: T, by_ns: int) -> T:
-    """Return a copy of a state, or of any part of it, with every time moved by `by_ns`.
+def shifted(value: T, by_ns: DurationNs) -> T:
+    """Return a copy of a state, or of any part of it, for a clock that was set forward by `by_ns`.
 
-    Times are the struct fields whose names end in `_ns`, except `DURATIONS`. A time of 0 means "never", and stays 0.
+    The annotation of each field of a struct or a named tuple decides: an `EpochNs` moves with the clock, an `OffsetNs`
+    moves against it, and a `DurationNs` stays. A value of 0 means "never", and stays 0.
     """
-    return _shifted(value, by_ns)  # type: ignore[no-any-return]
+    return _shifted(value, by_ns, None)  # type: ignore[no-any-return]
 
 
-def _shifted(value: Any, by_ns: int, *, is_time: bool = False) -> Any:
+def _shifted(value: Any, by_ns: DurationNs, kind: TimeKind | None) -> Any:
     match value:
-        case int() if is_time:
-            return value and value + by_ns  # 0 means "never"
-        case Sourced() if is_time:
-            return Sourced(_shifted(value.value, by_ns, is_time=True), _shifted(value.observation, by_ns))
+        case int() if value and kind is not None:
+            return value + _DIRECTIONS[kind] * by_ns
+        case Sourced() if kind is not None:
+            return Sourced(_shifted(value.value, by_ns, kind), shifted(value.observation, by_ns))
         case Struct():
-            fields = {name: getattr(value, name) for name in value.__struct_fields__}
-            moved = {name: _field(name, field, by_ns) for name, field in fields.items()}
-            changes = {name: field for name, field in moved.items() if field is not fields[name]}
+            changes = _changed_fields(value, by_ns)
             return replace(value, **changes) if changes else value
+        case tuple() if hasattr(value, "_replace"):
+            return value._replace(**_changed_fields(value, by_ns))
         case tuple() if value:
-            return tuple(_shifted(item, by_ns, is_time=is_time) for item in value)
+            return tuple(_shifted(item, by_ns, kind) for item in value)
         case Mapping() if value:
-            return {key: _shifted(item, by_ns, is_time=is_time) for key, item in value.items()}
+            return {key: _shifted(item, by_ns, kind) for key, item in value.items()}
     return value
 
 
-def _field(name: str, value: Any, by_ns: int) -> Any:
-    is_time = name.endswith("_ns") and name not in DURATIONS
-    return _shifted(value, -by_ns if name == _OFFSET else by_ns, is_time=is_time)
+def _changed_fields(record: object, by_ns: DurationNs) -> dict[str, object]:
+    record_type: type = type(record)
+    changes = {}
+    for name, kind in _field_kinds(record_type).items():
+        old = getattr(record, name)
+        new = _shifted(old, by_ns, kind)
+        if new is not old:
+            changes[name] = new
+    return changes
+
+
+@cache
+def _field_kinds(record_type: type) -> Mapping[str, TimeKind | None]:
+    annotations = get_type_hints(record_type, include_extras=True)
+    return {name: _kind_in(annotation) for name, annotation in annotations.items()}
+
+
+def _kind_in(annotation: object) -> TimeKind | None:
+    """Return the kind of time in an annotation, at any depth, as in `Sourced[EpochNs] | None`."""
+    if isinstance(annotation, TimeKind):
+        return annotation
+    for argument in get_args(annotation):
+        if kind := _kind_in(argument):
+            return kind
+    return None
 
 
 class Clock:

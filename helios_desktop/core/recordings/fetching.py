@@ -19,6 +19,7 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap, Writer
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.saving import insert
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import Download
@@ -70,7 +71,7 @@ def _close_gap(journal: Path, gap: RecordingGap) -> None:
         Writer(connection).delete_gap(gap)
 
 
-def split_hours(since_ns: EpochNs, until_ns: EpochNs) -> Iterator[tuple[EpochNs, EpochNs]]:
+def split_hours(since_ns: EpochNs, until_ns: EpochNs) -> Iterator[RangeNs]:
     """Split [since_ns, until_ns) at full hours, and yield each (start, end), newest first."""
     end_ns = until_ns
     while end_ns > since_ns:

@@ -9,6 +9,7 @@ from msgspec import Struct
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Capabilities, MemberReport
 from helios_protocol.messages import DecodedFrame
+from helios_protocol.timestamps import DurationNs, OffsetNs
 from helios_protocol.topics import Topic
 
 M = TypeVar("M")
@@ -49,8 +50,8 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
     is_partly_parsed: bool = False
     is_out_of_order: bool = False
     is_status_withdrawn: bool = False
-    rtt_ns: int | None = None
-    clock_offset_ns: int | None = None
+    rtt_ns: DurationNs | None = None
+    clock_offset_ns: OffsetNs | None = None
     frame: DecodedFrame | None = None
     is_repeated: bool = False
     lost: int | None = None
@@ -68,7 +69,7 @@ class Reader(Generic[M]):
 
     Attributes:
         memory: The type of the reader's state per observer: a frozen struct that needs no arguments. The state is
-            stored in checkpoints, and its fields that end in `_ns` are shifted like all times (`monitor/clock.py`).
+            stored in checkpoints, and its times are shifted according to their annotations (`monitor/clock.py`).
         capabilities: The capabilities that are assumed for a server until a reading has others.
         read: Takes the memory, the report, any observation of that observer except a tick, and the memories of the
             other observers of this source. No input raises an exception.

@@ -35,6 +35,7 @@ from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
@@ -54,26 +55,24 @@ _TOGETHER_NS: Final = 2 * NS
 _SHORTEST_GAP_NS: Final = 10 * NS
 _NO_END: Final = 2**62
 
-Period = tuple[int, int]
-
 
 class _Periods:
     """Periods by name, which may overlap."""
 
-    def __init__(self, named_periods: Iterable[tuple[str, Period]]) -> None:
+    def __init__(self, named_periods: Iterable[tuple[str, RangeNs]]) -> None:
         self._periods: dict[str, tuple[Sequence[int], list[int]]] = {}
         for name, group in groupby(sorted(named_periods), lambda item: item[0]):
             starts_ns, ends_ns = zip(*(period for _name, period in group), strict=True)
             self._periods[name] = starts_ns, list(accumulate(ends_ns, max))
 
-    def cover(self, name: str, period: Period, late_ns: int = _SAME_TIME_NS) -> bool:
+    def cover(self, name: str, period: RangeNs, late_ns: int = _SAME_TIME_NS) -> bool:
         """Return whether a period of that name contains `period`, as far as reports can tell."""
         starts_ns, ends_ns = self._periods.get(name, ((), ()))
         begun_count = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
         return begun_count > 0 and period[1] <= ends_ns[begun_count - 1] + late_ns
 
 
-def _period(row: Row) -> Period:
+def _period(row: Row) -> RangeNs:
     return row.at_ns, _NO_END if row.is_lasting else row.until_ns
 
 

@@ -38,6 +38,7 @@ from helios_desktop.core.model.incident import (
 )
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
 from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, with_noun
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.timeline.faults import rows_of_incident
 from helios_desktop.core.timeline.grouping import group_repeats, most_important
 from helios_desktop.core.timeline.row import Row, RowKind
@@ -126,8 +127,8 @@ class IncidentDescription:
     title: str
     duration: str
     period: str
-    span_ns: tuple[EpochNs, EpochNs]
-    range_ns: tuple[EpochNs, EpochNs]
+    span_ns: RangeNs
+    range_ns: RangeNs
     why: str
     impact: Statement
     marks: tuple[TimelineMark, ...]
@@ -332,7 +333,7 @@ def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
     if outage.ended_ns is not None:
         return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
 
-    since = f"since {time_text(outage.began_ns[1], zone)}"
+    since = f"since {time_text(outage.began_ns.latest, zone)}"
     if not outage.is_begin_seen:
         since += " or earlier"
     who = capitalized(outage.observed_text, *outage.observed)
@@ -366,7 +367,7 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         else:
             verb = "possibly paused"
         where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
-        phases.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
+        phases.append((outage.began_ns.latest, f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
         return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
 
@@ -429,7 +430,7 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
 def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
     """Return the timeline's rows of an incident and of its elections, and the moments that its rules have marked."""
     incident = record.incident
-    since_ns = min([incident.since_ns, *(outage.began_ns[0] for outage in incident.outages)])
+    since_ns = min([incident.since_ns, *(outage.began_ns.earliest for outage in incident.outages)])
     until_ns = (incident.over_ns or record.last_ns) + TOGETHER_NS
 
     rows = [row for row in rows_of_incident(record) if row.kind is not RowKind.STEPS]

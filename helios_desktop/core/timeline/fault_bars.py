@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident import nodes_of
+from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.hindsight import is_trouble
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS, EpochNs
@@ -62,7 +63,7 @@ def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
     return max(covering, key=attrgetter("at_ns"), default=None)
 
 
-def unusual_spans(periods: Iterable[Row]) -> list[tuple[float, float]]:
+def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
     """Return start and end of each fault and each rise in latency, in epoch seconds. *Usually* leaves them out."""
     rows = (row for row in periods if row.type == "latency_rise" or _has_bar(row))
     return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)

@@ -126,7 +126,7 @@ def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
         if outage is None or outage.ended_ns is None or outage.has_minimum:
             continue
 
-        place = bisect_left(wins, outage.began_ns[0], key=itemgetter(0))
+        place = bisect_left(wins, outage.began_ns.earliest, key=itemgetter(0))
         if place < len(wins):
             won_ns, election = wins[place]
             if won_ns <= outage.ended_ns + STATUS_PERIOD_NS:

@@ -136,7 +136,7 @@ def _may_be_outage_at(row: Row, at_ns: int) -> bool:
     """Return whether the row is an outage that covers a time, if its uncertain beginning and end are included."""
     if row.outage is None:
         return False
-    return row.covers(at_ns) or row.outage.began_ns[0] <= at_ns < (row.outage.ended_ns or row.until_ns)
+    return row.covers(at_ns) or row.outage.began_ns.earliest <= at_ns < (row.outage.ended_ns or row.until_ns)
 
 
 def _lost_ids(members: Iterable[MemberHealth]) -> set[str]:

@@ -18,7 +18,7 @@ from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.report import Role, role_of
 from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.messages import Malformed, StateChange, Unknown
-from helios_protocol.timestamps import EpochNs
+from helios_protocol.timestamps import DurationNs, EpochNs
 
 
 class RowKind(StrEnum):
@@ -106,7 +106,7 @@ class Row(Struct, frozen=True, kw_only=True):
     subject: str
     rest: str = ""
     duration: str = ""
-    duration_ns: int | None = None
+    duration_ns: DurationNs | None = None
     is_lasting: bool = False
     is_new_leader: bool = False
     is_unread: bool = False

@@ -12,7 +12,7 @@ from msgspec import Struct
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import PeerRoundTrip, Sourced
 from helios_desktop.etcd.live.metrics import SENT, Scrape
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, EpochNs
 
 _BEAT_NS: Final = 5 * NS // 3
 _BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}
@@ -31,8 +31,8 @@ _ROUNDING_MS: Final = 0.002
 class LinkBytes(Struct, frozen=True, gc=False):
     """The bytes of link heartbeats that arrived between two scrapes, which is at least this time."""
 
-    since_ns: int
-    until_ns: int
+    since_ns: EpochNs
+    until_ns: EpochNs
     received: int
 
 

@@ -46,7 +46,7 @@ from helios_desktop.etcd.live.responses import (
     parse,
 )
 from helios_protocol.messages import LAST_TIME_S, MAX_INT64, Uptime
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, EpochNs
 
 CAPABILITIES: Final = Capabilities(
     server="member",
@@ -86,9 +86,9 @@ class EtcdMemory(Struct, frozen=True, gc=False):
 
     member_id: str = "0"
     listed: MemberList = MemberList()
-    listed_ns: int = 0
+    listed_ns: EpochNs = 0
     leader_id: str = "0"
-    leader_ns: int = 0
+    leader_ns: EpochNs = 0
     connect_ms: float = 0.0
     contacts: Mapping[str, Contact] = MappingProxyType({})
     link_bytes: tuple[LinkBytes, ...] = ()

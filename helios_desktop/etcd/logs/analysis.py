@@ -12,6 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.times import RangeNs, TimeBounds
 from helios_desktop.etcd.logs.findings.alarms import find_alarms
 from helios_desktop.etcd.logs.findings.churn import (
     crash_loop_faults,
@@ -31,7 +32,7 @@ from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.clocks import correct_clocks
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs, identify
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, identify
 from helios_desktop.etcd.logs.timeline.leaders import ClusterPast, FaultTimes
 from helios_desktop.etcd.logs.timeline.members import MemberTimeline, Run
 from helios_protocol.timestamps import NS
@@ -86,7 +87,7 @@ def _history(cluster: ClusterLogs) -> LogHistory:
             replace(fault, is_probable=True) if since_ns <= fault.since_ns <= until_ns else fault for fault in faults
         ]
         outages = [
-            replace(outage, is_proved=False) if since_ns <= outage.began_ns[1] <= until_ns else outage
+            replace(outage, is_proved=False) if since_ns <= outage.began_ns.latest <= until_ns else outage
             for outage in outages
         ]
         cluster.remarks.append(
@@ -104,7 +105,7 @@ def _history(cluster: ClusterLogs) -> LogHistory:
             outages.append(outage)
         else:
             faults.append(fault.known_until(last_ns))
-            outages.append(replace(outage, ended_ns=(last_ns, last_ns), is_end_seen=False))
+            outages.append(replace(outage, ended_ns=TimeBounds(last_ns, last_ns), is_end_seen=False))
 
     faults += unexplained_faults(past, faults)
     faults = list(_without_symptoms(faults))
@@ -141,7 +142,7 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
             yield fault
 
 
-def _merged_times(cluster: ClusterLogs) -> SpanNs | None:
+def _merged_times(cluster: ClusterLogs) -> RangeNs | None:
     """Return the time in which a line stands for several changes of a member, as in a very long log."""
     entries = (entry for log in cluster.logs.values() for entry in log.entries)
     changes = (entry.line for entry in entries if entry.tag in {Tag.START, Tag.LEADER, Tag.ELECTED, Tag.LOST})
@@ -212,7 +213,7 @@ def _steps(past: ClusterPast, stops: Stops, timeline: MemberTimeline) -> Iterato
             entry = run.last
             if stop is not None:
                 # If no peer noticed the end, the state is unknown from its last line on.
-                at_ns = stop.ended[0] if stop.ending is ProcessEnd.UNNOTICED else stop.since_ns
+                at_ns = stop.ended.earliest if stop.ending is ProcessEnd.UNNOTICED else stop.since_ns
                 entry = stop.evidence[0]
             last_ns = max([run.states[-1].at_ns, *(change.at_ns for change, _config in run.changes)])
             yield _step(past, member, run, max(at_ns, last_ns), run.end or entry, None)

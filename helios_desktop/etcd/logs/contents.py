@@ -79,7 +79,7 @@ def _since(history: LogHistory, since_ns: int) -> LogHistory:
     steps += (step for step in history.steps if step.at_ns > since_ns)
 
     faults = (fault for fault in history.faults if fault.until_ns is None or fault.until_ns > since_ns)
-    outages = (outage for outage in history.outages if outage.ended_ns is None or outage.ended_ns[1] > since_ns)
+    outages = (outage for outage in history.outages if outage.ended_ns is None or outage.ended_ns.latest > since_ns)
     return replace(history, members=tuple(members), steps=tuple(steps), faults=tuple(faults), outages=tuple(outages))
 
 

@@ -4,8 +4,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.times import RangeNs, TimeBounds
 from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.etcd.logs.parse.line import LogLine
+from helios_protocol.timestamps import EpochNs
 
 
 class LoggedMember(Struct, frozen=True, gc=False):
@@ -21,7 +23,7 @@ class LoggedMember(Struct, frozen=True, gc=False):
     name: str
     member_id: str
     host: str = ""
-    covered: tuple[tuple[int, int], ...] = ()
+    covered: tuple[RangeNs, ...] = ()
     offset_ns: int = 0
 
 
@@ -34,7 +36,7 @@ class RaftStep(Struct, frozen=True, gc=False):
         learners: The members that do not vote.
     """
 
-    at_ns: int
+    at_ns: EpochNs
     member: str
     role: Role
     term: int | None
@@ -59,8 +61,8 @@ class LoggedFault(Struct, frozen=True, gc=False):
 
     cause: str
     members: tuple[str, ...]
-    since_ns: int
-    until_ns: int | None
+    since_ns: EpochNs
+    until_ns: EpochNs | None
     text: str
     lines: tuple[LogLine, ...]
     is_lost: bool = False
@@ -83,8 +85,8 @@ class LoggedOutage(Struct, frozen=True, gc=False):
         is_end_seen: False if `ended_ns` is only the last time at which lines show it.
     """
 
-    began_ns: tuple[int, int]
-    ended_ns: tuple[int, int] | None
+    began_ns: TimeBounds
+    ended_ns: TimeBounds | None
     is_refused: bool = False
     is_proved: bool = True
     is_end_seen: bool = True

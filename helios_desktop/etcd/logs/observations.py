@@ -213,7 +213,7 @@ def _outage_fault(
     logged: LoggedOutage, elections: Mapping[int, LoggedFault], writers: _Writers
 ) -> tuple[LoggedFault, Outage]:
     """Return an outage, and the effect that it is shown as until a cause is found."""
-    since_ns = logged.began_ns[1]
+    since_ns = logged.began_ns.latest
     lasted_until_ns, ended_ns = logged.ended_ns or (since_ns, None)
     outage = Outage(
         logged.began_ns,
@@ -226,7 +226,7 @@ def _outage_fault(
     )
 
     until_ns = None if ended_ns is None else max(ended_ns, since_ns) + 1
-    lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns[0], ended_ns)
+    lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns.earliest, ended_ns)
     fault = LoggedFault(
         cause="no_leader",
         members=(),

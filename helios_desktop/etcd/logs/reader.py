@@ -24,7 +24,7 @@ from helios_desktop.core.model.report import (
 from helios_desktop.core.sources.reader import Reader, Reading
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.messages import MAX_MEMBERS
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, EpochNs
 
 NAME: Final = "etcd logs"
 """The name of the source. It is no scheme, so no address can have it."""
@@ -86,7 +86,7 @@ class LogMemory(Struct, frozen=True, gc=False):
     """
 
     numbers: tuple[int, ...] = ()
-    stopped_ns: int | None = None
+    stopped_ns: EpochNs | None = None
 
 
 _decode: Final = msgspec.json.Decoder(_ConcludedLine).decode

@@ -14,12 +14,12 @@ from helios_desktop.core.graphs.definitions import LATENCY, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import Period, series_keys
 from helios_desktop.core.graphs.query import start_of
-from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.member_colours import member_colours
+from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
@@ -108,7 +108,7 @@ class GraphCanvas(QWidget):
         self.notes: Sequence[Note] = ()
         self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
-        self._unusual: Sequence[SpanS] = ()
+        self._unusual: Sequence[RangeS] = ()
 
         # What was last drawn
         self.scale = TimeScale(0, NS, 1)
@@ -263,12 +263,12 @@ class GraphCanvas(QWidget):
 
     # Data
 
-    def visible_ns(self) -> tuple[EpochNs, EpochNs]:
+    def visible_ns(self) -> RangeNs:
         """Return start and end of the visible time range. The end is not included."""
         return self.scale.since_ns, self.scale.until_ns + 1
 
     @property
-    def known_s(self) -> SpanS:
+    def known_s(self) -> RangeS:
         """The time of the first data and of the last, in seconds since the epoch."""
         return self._first_s(), self.view.end_ns / NS
 
@@ -352,7 +352,7 @@ class GraphCanvas(QWidget):
         else:
             self.redraw()
 
-    def _visible_s(self, width: int, *, is_still: bool) -> SpanS:
+    def _visible_s(self, width: int, *, is_still: bool) -> RangeS:
         at_ns = self.pinned_ns
         length_ns = self.range.shown_length_s * NS
         if at_ns is not None and self._held_ns is not None and 0 < length_ns < self._held_ns - at_ns:

@@ -10,7 +10,6 @@ from typing import Final
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
 from PySide6.QtWidgets import QLineEdit, QMenu, QWidget
 
-from helios_desktop.core.graphs.samples import SpanS
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     age_text,
@@ -22,6 +21,7 @@ from helios_desktop.core.model.formatting import (
     zone_label,
     zone_of,
 )
+from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import MIN_RANGE_S, bounded
@@ -79,18 +79,18 @@ class VisibleRange(QObject):
             self.length_changed.emit()
 
     @property
-    def selected(self) -> SpanS | None:
+    def selected(self) -> RangeS | None:
         """Start and end of the fixed range, in seconds since the epoch; None while following the present."""
         return self._view.viewpoint.zoom_s
 
     @property
-    def recorded(self) -> SpanS | None:
+    def recorded(self) -> RangeS | None:
         """Start and end of a recording, in seconds since the epoch; None for a live cluster."""
         replay = self._view.replay
         return None if replay is None else (replay.first_ns / NS, replay.last_ns / NS)
 
     @property
-    def limits(self) -> SpanS:
+    def limits(self) -> RangeS:
         """The earliest start and the latest end of any range. Live, they allow all data, and all of `LENGTHS_S`."""
         if self.recorded is not None:
             return self.recorded
@@ -150,7 +150,7 @@ class VisibleRange(QObject):
         """Make room for the data up to `end_ns`. Only this call changes the length without the user."""
         self._data_s = end_ns / NS - self._first_s()
 
-    def visible(self, now_ns: EpochNs, columns: int) -> SpanS:
+    def visible(self, now_ns: EpochNs, columns: int) -> RangeS:
         """Return start and end of the range to draw, in seconds since the epoch.
 
         Args:
@@ -199,7 +199,7 @@ def length_text(length_s: int) -> str:
     return _LENGTH_TEXTS.get(length_s) or age_text(length_s * NS)
 
 
-def range_after_key(key: int, view: SpanS) -> SpanS | None:
+def range_after_key(key: int, view: RangeS) -> RangeS | None:
     """Return the time range after a key press: Left and Right move it by a tenth, plus and minus zoom.
 
     Args:
@@ -280,7 +280,9 @@ class RangeDialog(ModalDialog):
         times: Determines the time zone of the fields.
     """
 
-    def __init__(self, parent: QWidget, time_range: VisibleRange, view: SpanS, known: SpanS, times: TimeStyle) -> None:
+    def __init__(
+        self, parent: QWidget, time_range: VisibleRange, view: RangeS, known: RangeS, times: TimeStyle
+    ) -> None:
         super().__init__("Time range", parent, NARROW)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self._range = time_range

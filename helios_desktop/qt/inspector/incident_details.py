@@ -17,6 +17,7 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.state_at import EmptyError, state_at_time
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.timeline.description import EvidenceLine, IncidentDescription
@@ -59,7 +60,7 @@ class IncidentDetails(DetailsPage):
         self._picture = QImage()
         self._picture_number = 0
         self._past_state: ClusterState | None = None
-        self._last_request: tuple[Path, tuple[int, int]] | None = None
+        self._last_request: tuple[Path, RangeNs] | None = None
         self._loading = LatestTask(tasks)
         self.followed.connect(self._open_link)
         view.description_changed.connect(self.redraw)
@@ -222,7 +223,7 @@ class IncidentDetails(DetailsPage):
                 self._loading.start(self._load(*request))
         return self._past_state
 
-    async def _load(self, path: Path, span_ns: tuple[int, int]) -> None:
+    async def _load(self, path: Path, span_ns: RangeNs) -> None:
         self._past_state = await in_thread(partial(_read_state, path, *span_ns))
         self.redraw()
 

@@ -12,6 +12,7 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.formatting import zone_of
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.host import AppInterface
@@ -20,7 +21,6 @@ from helios_desktop.qt.playback.saving_dialogs import (
     RECORDING,
     REPORT,
     FileKind,
-    Range,
     SaveDialog,
     save_recording,
     save_report,
@@ -164,7 +164,7 @@ class PlaybackController:
             self.notes_controller.bookmark(None, self._selected_range)
 
     @property
-    def _selected_range(self) -> Range | None:
+    def _selected_range(self) -> RangeNs | None:
         is_selected = self._graphs.range.selected is not None and self._view.navigator.incident is None
         return self._graphs.visible_ns() if is_selected else None
 

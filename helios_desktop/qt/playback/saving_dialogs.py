@@ -22,6 +22,7 @@ from helios_desktop.core.model.formatting import (
     zone_label,
 )
 from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.timeline.description import IncidentDescription
@@ -31,9 +32,6 @@ from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, radio
 from helios_protocol.timestamps import MINUTE_NS, EpochNs
 from helios_system.tasks import Tasks
 
-BoundsNs = tuple[EpochNs | None, EpochNs | None]
-"""The start (inclusive) and the end (exclusive) in ns; None for no limit."""
-
 
 @dataclass(frozen=True)
 class TimeSpanOption:
@@ -41,13 +39,13 @@ class TimeSpanOption:
 
     Attributes:
         text: The label of the radio button.
-        span: Start (inclusive) and end (exclusive); None for no limit.
+        span: Start (inclusive) and end (exclusive); None for everything.
         detail: Shown fainter after the label.
         is_default: The option is selected initially.
     """
 
     text: str
-    span: BoundsNs
+    span: RangeNs | None
     detail: str = ""
     is_default: bool = False
 
@@ -78,7 +76,7 @@ REPORT: Final = FileKind(
     ".html",
 )
 
-WriteSpan = Callable[[BoundsNs, Path, Progress], str]
+WriteSpan = Callable[[RangeNs | None, Path, Progress], str]
 """Writes the file for a time range, like a `Write`."""
 
 
@@ -129,13 +127,10 @@ class SaveDialog(WritingDialog):
         self.lay_out(form, choices=tuple(self.spans.buttons()))
 
 
-Range = tuple[EpochNs, EpochNs]
-
-
 def time_span_options(
     end_ns: EpochNs,
-    selected: Range | None,
-    view: Range | None,
+    selected: RangeNs | None,
+    view: RangeNs | None,
     style: TimeStyle,
     *,
     is_opened: bool = False,
@@ -169,15 +164,17 @@ def time_span_options(
         found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
     if view is not None:
         found.append(TimeSpanOption("Visible range of the graphs", view, _span_text(view, style)))
-    found.append(TimeSpanOption("Everything recorded", (None, None), is_default=is_opened and not is_chosen))
+    found.append(TimeSpanOption("Everything recorded", None, is_default=is_opened and not is_chosen))
     return tuple(found)
 
 
-def save_recording(source: Path, span: BoundsNs, path: Path, progress: Progress) -> str:
+def save_recording(source: Path, span: RangeNs | None, path: Path, progress: Progress) -> str:
     """Save a part of the journal or recording `source`. The other arguments and the result are a `WriteSpan`'s."""
     if path.resolve() == source.resolve():
         raise RecordingError("This is the open recording. Choose another name.")
-    manifest = save(source, path, time.time_ns(), since_ns=span[0], until_ns=span[1], progress=progress)
+
+    since_ns, until_ns = span or (None, None)
+    manifest = save(source, path, time.time_ns(), since_ns=since_ns, until_ns=until_ns, progress=progress)
     return f"Saved {count_text(manifest.events, 'event')} to {path} ({size_text(path.stat().st_size)})."
 
 
@@ -185,7 +182,7 @@ def save_report(
     zone: tzinfo | None,
     description: IncidentDescription | None,
     source: Path,
-    span: BoundsNs,
+    span: RangeNs | None,
     path: Path,
     progress: Progress,
 ) -> str:
@@ -195,7 +192,7 @@ def save_report(
         zone: The time zone of the report; None for the local one.
         description: The shown incident, if any. The report is about this incident if `span` is the range around it.
         source: The journal or recording to read.
-        span: The time range that the report covers.
+        span: The time range that the report covers; None for everything.
         path: The HTML file to write.
         progress: Called with the progress, from 0 to 1.
     """
@@ -203,12 +200,13 @@ def save_report(
     from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
 
     about = description.incident.key if description is not None and span == description.range_ns else None
+    since_ns, until_ns = span or (None, None)
     write_report(
-        path, source, EventFilter(since_ns=span[0], until_ns=span[1]), zone=zone, progress=progress, about=about
+        path, source, EventFilter(since_ns=since_ns, until_ns=until_ns), zone=zone, progress=progress, about=about
     )
     return f"Report saved to {path}."
 
 
-def _span_text(span: Range, style: TimeStyle) -> str:
+def _span_text(span: RangeNs, style: TimeStyle) -> str:
     since, until = (date_time_text(at_ns, style) for at_ns in span)
     return f"{since} to {until} {zone_label(style, span[1])}"

@@ -17,6 +17,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.failures import explain
@@ -61,7 +62,7 @@ async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: Outp
 def test_summary_leaves_out_an_outage_that_ended_before_the_command(ended_s: int) -> None:
     monitor = monitor_of()
     began_ns = START_NS - 90 * NS
-    outage = Outage((began_ns, began_ns), START_NS + ended_s * NS, START_NS + ended_s * NS)
+    outage = Outage(TimeBounds(began_ns, began_ns), START_NS + ended_s * NS, START_NS + ended_s * NS)
     monitor._projection.state = replace(monitor.state, outages=(outage,))
     assert ("writes were stopped" in EventCounters(monitor).summary()) is (ended_s > 0)
 

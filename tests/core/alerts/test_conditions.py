@@ -12,6 +12,7 @@ from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Writes
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
 from tests.support.fold_driver import NS, STOPPED, three_live
 from tests.support.incidents import incident_of
@@ -317,7 +318,7 @@ def test_each_alert_begins_and_ends_once(
 
 
 def test_alert_about_an_outage_that_has_ended_says_if_writes_are_stopped_again() -> None:
-    outage = Outage((START_NS - 60 * NS, START_NS - 59 * NS), START_NS - 30 * NS, START_NS - 29 * NS)
+    outage = Outage(TimeBounds(START_NS - 60 * NS, START_NS - 59 * NS), START_NS - 30 * NS, START_NS - 29 * NS)
     incident = incident_of("stopped", ["node3"], START_NS - 60 * NS, outages=(outage,))
     health = ClusterHealth(writes=Writes.STOPPED, writes_text="Writes are stopped.")
     (condition,) = find_conditions(replace(three_live().state, health=health, open_incidents=(incident,))).conditions

@@ -32,6 +32,7 @@ from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault
 from tests.support.fold_driver import three_live
@@ -194,7 +195,10 @@ def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
 
 
 def test_lane_of_faults_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
-    outages = Outage((50 * NS, 60 * NS), 90 * NS, 99 * NS), Outage((200 * NS, 205 * NS), 205 * NS, 210 * NS)
+    outages = (
+        Outage(TimeBounds(50 * NS, 60 * NS), 90 * NS, 99 * NS),
+        Outage(TimeBounds(200 * NS, 205 * NS), 205 * NS, 210 * NS),
+    )
     summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState(outages=outages))], [], ())
     rows = [fault("stopped", "a", -9, -1), fault("stopped", "b", 60, 120), fault("slow_replication", "c", 450, None)]
     drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None, rows)

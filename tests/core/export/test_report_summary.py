@@ -11,6 +11,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Certainty, Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of
 
@@ -46,8 +47,8 @@ def summary_of(*incidents: Incident) -> RangeSummary:
 
 
 def test_longest_outage_is_the_title() -> None:
-    short = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4))
-    long = Outage((ns(400), ns(401)), ns(440), ns(441))
+    short = Outage(TimeBounds(ns(130), ns(130.4)), ns(131.3), ns(131.4))
+    long = Outage(TimeBounds(ns(400), ns(401)), ns(440), ns(441))
     found = summary_of(
         incident("partitioned", "node1", 130, 489, outages=(short,), ending=Ending.RECOVERED),
         incident("stopped", "node2", 400),
@@ -59,7 +60,7 @@ def test_longest_outage_is_the_title() -> None:
 
 
 def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
-    outage = Outage((ns(100), ns(101)), ns(END_S), certainty=Certainty.LOCAL)
+    outage = Outage(TimeBounds(ns(100), ns(101)), ns(END_S), certainty=Certainty.LOCAL)
     found = summary_of(incident("unreachable", "node2", 100, outages=(outage,)))
     title, reason = headline(found)
     assert title == f"The watched part of the cluster could not write for {outage.text}"

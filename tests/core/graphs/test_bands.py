@@ -8,6 +8,7 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
@@ -49,7 +50,11 @@ def test_only_the_certain_part_of_a_harmful_outage_is_red(
     certainty: Certainty, lasted_s: int, ended_s: int | None, may_be_over: bool, red_until_s: int | None
 ) -> None:
     outage = Outage(
-        (8 * NS, 11 * NS), lasted_s * NS, ended_s and ended_s * NS, certainty=certainty, may_be_over=may_be_over
+        TimeBounds(8 * NS, 11 * NS),
+        lasted_s * NS,
+        ended_s and ended_s * NS,
+        certainty=certainty,
+        may_be_over=may_be_over,
     )
     (band,) = bands([Period(0, 40 * NS, ClusterState(outages=(outage,)), {}, ())], 0, 41 * NS)
     assert ("probably" in band.text) is (outage.is_probable and red_until_s is not None)
@@ -79,7 +84,7 @@ def test_lost_connection_stays_hatched_beside_a_time_with_the_status_turned_off(
 
 
 def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
-    state = ClusterState(now_ns=40, outages=(Outage((8, 11), 14, 17),))
+    state = ClusterState(now_ns=40, outages=(Outage(TimeBounds(8, 11), 14, 17),))
     assert len(bands([Period(0, 20, state, {}, ()), Period(20, 40, state, {}, ())], 0, 40)) == 1
 
 
@@ -94,10 +99,10 @@ def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -
     every = [Band(since * NS, until * NS) for since, until in ((10, 15), (30, 50), (60, 90), (140, 150), (180, 190))]
     assert sorted(bands(periods, 0, 200 * NS)) == every
     assert sorted(bands(periods, 40 * NS, 140 * NS)) == every[1:3]
-    outage = Outage((1, 2), NS, NS)
+    outage = Outage(TimeBounds(1, 2), NS, NS)
     assert bands([Period(10, 20, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(10, 20, outage, (10, 20))]
 
 
 def test_period_with_only_the_uncertain_end_of_an_outage_has_no_red() -> None:
-    outage = Outage((8, 11), 14, 30)
+    outage = Outage(TimeBounds(8, 11), 14, 30)
     assert bands([Period(20, 40, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(20, 30, outage)]

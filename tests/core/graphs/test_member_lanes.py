@@ -7,6 +7,7 @@ from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.times import TimeBounds
 from tests.support.fold_driver import three_live
 from tests.support.incidents import incident_of
 
@@ -20,7 +21,7 @@ def test_leader_does_not_lead_during_an_outage_and_repeated_trouble_is_one_part(
         RoleSpan(Role.CANDIDATE, 4, 32, Reachability.REACHABLE),
     )
     led = LeadershipSpan("a", 1, 0, 13), LeadershipSpan("b", 2, 17)
-    outage = Outage((8, 11), 14, 17, is_leaderless=True)
+    outage = Outage(TimeBounds(8, 11), 14, 17, is_leaderless=True)
     state = ClusterState(now_ns=40, role_spans={"a": roles}, leaderships=led, outages=(outage,))
     periods = [Period(0, 40, state, {}, ())]
     assert [part[:4] for part in member_lanes(periods, leader_lane(periods, 0), 0)["a"]] == [
@@ -72,7 +73,7 @@ def test_three_elections_in_quick_succession_are_a_crowd() -> None:
 
 def test_leadership_at_a_time_is_that_of_the_lane() -> None:
     spans = tuple(LeadershipSpan(leader=f"n{at}", term=at, since_ns=at, until_ns=at + 8) for at in (10, 20, 30, 40))
-    outages = tuple(Outage((at + 3, at + 4), at + 6, at + 10, is_leaderless=True) for at in (10, 20, 40))
+    outages = tuple(Outage(TimeBounds(at + 3, at + 4), at + 6, at + 10, is_leaderless=True) for at in (10, 20, 40))
     state = ClusterState(now_ns=50, leaderships=spans, outages=outages, blind_spans=(BlindSpan(32, 34),))
     assert leadership_at(state, 9) is leadership_at(state, 50) is None
     for lead in leadership_intervals(state):

@@ -4,10 +4,11 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of
 
-OUTAGE = Outage((10 * NS, 11 * NS), lasted_until_ns=40 * NS, ended_ns=41 * NS)
+OUTAGE = Outage(TimeBounds(10 * NS, 11 * NS), lasted_until_ns=40 * NS, ended_ns=41 * NS)
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import StoredFact, restore_fact
 from helios_desktop.core.model.incident import Certainty, Incident, Outage
 from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.description import describe_incident
 from tests.support.fold_driver import NS, three_live
 
@@ -88,5 +89,5 @@ def test_stored_outage_keeps_its_certainty(flags: dict[str, object], certainty: 
     stored = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
     restored = restore_fact(StoredFact("Incident", msgspec.Raw(stored)))
     assert isinstance(restored, Incident)
-    assert restored.outages == (Outage((1, 2), 3, certainty=certainty),)
+    assert restored.outages == (Outage(TimeBounds(1, 2), 3, certainty=certainty),)
     assert restored.main.detail == quoted

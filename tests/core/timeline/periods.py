@@ -4,6 +4,7 @@ from typing import Any
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.faults import _is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
@@ -28,7 +29,7 @@ def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: An
 
 def outage(since_s: int, until_s: int, **fields: Any) -> Row:
     """Return an outage that may have been 2 s longer at each end. Without a duration, writes may only have paused."""
-    found = Outage(((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
+    found = Outage(TimeBounds((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
     if since_s == until_s:
         return period("pause", since_s, until_s, outage=found)
     incident = incident_of("no_leader")

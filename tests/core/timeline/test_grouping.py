@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
 from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind
@@ -140,7 +141,7 @@ def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool
 
 def test_election_names_the_longest_of_its_possible_pauses() -> None:
     won = period("won", 100, 100, RowKind.ELECTIONS, is_new_leader=True)
-    short = period("pause", 101, 101, outage=Outage((100 * NS, 101 * NS), 101 * NS, 101 * NS))
+    short = period("pause", 101, 101, outage=Outage(TimeBounds(100 * NS, 101 * NS), 101 * NS, 101 * NS))
     (group,) = group_repeats([won, outage(100, 100), short], UTC)
     assert plain_numbers(group.row.rest) == "Writes may have paused for up to 4.0 s."
 

@@ -24,12 +24,13 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Certainty, Ending, Fault, Incident, Outage, Span, Votes
 from helios_desktop.core.model.observation import Cause, Phase, tick
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.context import Context
 from helios_desktop.core.timeline.faults import end_sentence, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
 
-OUTAGE = Outage((100 * NS, 100 * NS), 120 * NS, 120 * NS)
+OUTAGE = Outage(TimeBounds(100 * NS, 100 * NS), 120 * NS, 120 * NS)
 ONGOING, UNPROVED = replace(OUTAGE, ended_ns=None), replace(OUTAGE, certainty=Certainty.LOCAL)
 PAUSE, MINORITY = replace(OUTAGE, lasted_until_ns=100 * NS), Votes(1, 3, 2)
 
@@ -161,7 +162,7 @@ def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, k
 def test_watched_nodes_that_could_not_write_for_long_had_an_outage_that_keeps_its_doubt(
     length_s: int, kind: RowKind
 ) -> None:
-    until_ns = UNPROVED.began_ns[1] + length_s * NS
+    until_ns = UNPROVED.began_ns.latest + length_s * NS
     outage = replace(UNPROVED, lasted_until_ns=until_ns, observed=("b",), unobserved=("a", "c"))
     row = rows(incident(fault("", cause="no_quorum_seen"), outage=outage))[-1]
     assert row.text == "b could not write. Without reports from a and c, it is unknown whether the rest could."

@@ -41,7 +41,7 @@ def test_every_fault_is_named_and_every_outage_contains_the_truth(case: str) -> 
     for outage, (began, ended) in zip(outages, truth.outages, strict=True):
         assert outage.is_proved
         assert contains(outage.began_ns, began)
-        assert outage.began_ns[1] - outage.began_ns[0] < (11 if "slow-timeouts" in case else 2) * NS
+        assert outage.began_ns.latest - outage.began_ns.earliest < (11 if "slow-timeouts" in case else 2) * NS
         assert ended is None or (outage.ended_ns is not None and contains(outage.ended_ns, ended))
 
 
@@ -76,7 +76,9 @@ def _assert_nothing_false(case: str, history: LogHistory) -> None:
             assert is_true or not outage.is_proved or outage.is_refused, outage
             if outage.is_proved and outage.ended_ns and not outage.is_refused:
                 ends_ns = (item.ended_ns or outage.ended_ns for item in whole.outages)
-                assert any(low <= outage.ended_ns[1] and outage.ended_ns[0] <= high for low, high in ends_ns), outage
+                assert any(
+                    low <= outage.ended_ns.latest and outage.ended_ns.earliest <= high for low, high in ends_ns
+                ), outage
 
 
 @pytest.mark.parametrize("case", TRUTHS)
@@ -237,4 +239,4 @@ def test_no_order_of_lines_raises(seed: int) -> None:
             names = {member.name for member in history.members}
             assert {name for fault in history.faults for name in fault.members} <= names
             assert all(fault.until_ns is None or fault.since_ns <= fault.until_ns for fault in history.faults)
-            assert all(outage.began_ns[0] <= outage.began_ns[1] for outage in history.outages)
+            assert all(outage.began_ns.earliest <= outage.began_ns.latest for outage in history.outages)

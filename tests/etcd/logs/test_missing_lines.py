@@ -105,7 +105,7 @@ def false_claims(case: str, history: LogHistory) -> Iterator[tuple[str, object]]
     # Without an election in the logs, a wrong clock cannot be corrected.
     if not any(abs(member.offset_ns) > NS // 10 for member in whole.members):
         for outage in history.outages:
-            if not _is_troubled(whole, outage.began_ns[1], outage.ended_ns[1] if outage.ended_ns else end_ns):
+            if not _is_troubled(whole, outage.began_ns.latest, outage.ended_ns.latest if outage.ended_ns else end_ns):
                 yield "no leader in a calm time", outage
             if outage.is_proved and not outage.is_refused and (wrong := _judge_outage(case, outage, end_ns)):
                 yield wrong, outage
@@ -113,7 +113,9 @@ def false_claims(case: str, history: LogHistory) -> Iterator[tuple[str, object]]
 
 def _is_troubled(whole: LogHistory, since_ns: int, until_ns: int) -> bool:
     spans = [(fault.since_ns, fault.until_ns or NEVER) for fault in whole.faults]
-    spans += [(outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else NEVER) for outage in whole.outages]
+    spans += [
+        (outage.began_ns.earliest, outage.ended_ns.latest if outage.ended_ns else NEVER) for outage in whole.outages
+    ]
     return any(first - _LATE_NS <= since_ns and until_ns <= last + _LATE_NS for first, last in merge_spans(spans, NS))
 
 
@@ -148,10 +150,10 @@ def _judge_fault(whole: LogHistory, fault: LoggedFault, names: Mapping[str, str]
 def _judge_outage(case: str, outage: LoggedOutage, end_ns: int) -> str:
     outages = (true for true in whole_history(case).outages if not true.is_refused)
     for true, (began, _ended) in zip(outages, TRUTHS[case].outages, strict=True):
-        is_part = true.began_ns[1] <= outage.began_ns[1] <= (true.ended_ns or (0, NEVER))[1]
+        is_part = true.began_ns.latest <= outage.began_ns.latest <= (true.ended_ns or (0, NEVER))[1]
         if is_part or contains(outage.began_ns, began):
-            lasted_until_ns = outage.ended_ns[0] if outage.ended_ns else end_ns
-            return "outage too long" if true.ended_ns and lasted_until_ns > true.ended_ns[1] + NS else ""
+            lasted_until_ns = outage.ended_ns.earliest if outage.ended_ns else end_ns
+            return "outage too long" if true.ended_ns and lasted_until_ns > true.ended_ns.latest + NS else ""
     return "invented outage"
 
 

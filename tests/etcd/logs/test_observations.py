@@ -18,6 +18,7 @@ from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.etcd.logs.observations import observations_of
@@ -49,7 +50,7 @@ def fault(cause: str, members: str, since: float, until: float | None, *, is_los
 
 
 def outage(since: float, until: float, *, is_proved: bool = True, is_refused: bool = False) -> LoggedOutage:
-    return LoggedOutage((at(since - 0.5), at(since)), (at(until), at(until)), is_refused, is_proved)
+    return LoggedOutage(TimeBounds(at(since - 0.5), at(since)), TimeBounds(at(until), at(until)), is_refused, is_proved)
 
 
 def history(

@@ -17,6 +17,7 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.incident import Fault, Incident, Outage
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.fault_bars import FaultBar
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns, boxes, event_at
 from helios_desktop.qt.style.theme import DARK
@@ -67,7 +68,7 @@ def test_leaders_that_change_within_a_pixel_do_not_lead_at_once(qapp: QApplicati
 
 
 def test_old_leader_does_not_lead_during_the_outage_or_after_it(qapp: QApplication) -> None:
-    outage = Outage((39 * NS, 40 * NS), 45 * NS, 50 * NS, is_leaderless=True)
+    outage = Outage(TimeBounds(39 * NS, 40 * NS), 45 * NS, 50 * NS, is_leaderless=True)
     lanes = lanes_of([(0, 0), (50, 1)], 100, (outage,))
     assert [leading(lanes, lane) for lane in lanes.lanes] == [set(range(400)), set(range(500, WIDTH))]
 
@@ -120,7 +121,7 @@ def test_each_part_of_a_failover_is_drawn_at_its_time(qapp: QApplication) -> Non
             LeadershipSpan(NAMES[1], 2, 300 * NS, 900 * NS),
             LeadershipSpan(NAMES[1], 3, 900 * NS, None),
         ),
-        outages=(Outage((200 * NS, 200 * NS), 300 * NS, 300 * NS, is_leaderless=True),),
+        outages=(Outage(TimeBounds(200 * NS, 200 * NS), 300 * NS, 300 * NS, is_leaderless=True),),
         blind_spans=(BlindSpan(500 * NS, 550 * NS),),
         off_spans=(Gap("", "topic_off", 800 * NS, topic=Topic.STATUS),),
         role_spans={

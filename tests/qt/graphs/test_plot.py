@@ -21,6 +21,7 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, Marker, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
@@ -75,7 +76,9 @@ def plot_of(
     for x, px in outages:
         since_ns = scale.at(x)
         until_ns = scale.at(x + px)
-        outage = Outage((since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True)
+        outage = Outage(
+            TimeBounds(since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True
+        )
         bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
     style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, markers)
     stack = GraphStack(None)

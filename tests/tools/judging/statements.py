@@ -75,7 +75,9 @@ class StatedOutage(Period):
         """Convert an outage of the product. The times count from `zero_ns`."""
         until = math.inf if outage.ended_ns is None else (outage.ended_ns - zero_ns) / NS
         longest_s = math.inf if outage.longest_ns is None else outage.longest_ns / NS
-        return cls((outage.began_ns[0] - zero_ns) / NS, until, outage.shortest_ns / NS, longest_s, outage.is_proved)
+        return cls(
+            (outage.began_ns.earliest - zero_ns) / NS, until, outage.shortest_ns / NS, longest_s, outage.is_proved
+        )
 
     def __str__(self) -> str:
         upper = "s or more" if self.longest_s == math.inf else f"to {self.longest_s:.1f} s"

@@ -39,7 +39,9 @@ def rows_of(state: ClusterState) -> list[Row]:
 
 def assert_no_contradiction(state: ClusterState) -> None:
     health = state.health
-    assert all((first.ended_ns or state.now_ns) <= second.began_ns[0] for first, second in pairwise(state.outages))
+    assert all(
+        (first.ended_ns or state.now_ns) <= second.began_ns.earliest for first, second in pairwise(state.outages)
+    )
     assert not (health.writes is Writes.WORKING and health.has_leader is False)
     if any(row.kind is RowKind.OUTAGES and row.is_lasting for row in rows_of(state)):
         assert health.level is Health.CRITICAL, health.text

@@ -34,6 +34,7 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import MAX_SPANS, Rise
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
 
@@ -136,7 +137,7 @@ class _Facts:
 
     def was_busy_before(self, outage: Outage) -> bool:
         """Return whether an outage was dated by the last write of a busy cluster, whose next write shows its end."""
-        return any(rise.at_ns == outage.began_ns[1] < self.now_ns for rise in self.rises)
+        return any(rise.at_ns == outage.began_ns.latest < self.now_ns for rise in self.rises)
 
 
 # --- The main path ----------------------------------------------------------------------------------------------------
@@ -180,15 +181,15 @@ def _begin(facts: _Facts) -> Outage:
         return _begin_with_silence(facts)
     if _begins_with_last_write(facts):
         wrote_ns = facts.old_rises[-1].at_ns
-        return Outage((min(facts.not_before_ns, wrote_ns), wrote_ns), wrote_ns)
+        return Outage(TimeBounds(min(facts.not_before_ns, wrote_ns), wrote_ns), wrote_ns)
     earliest_ns = min(facts.not_before_ns, facts.now_ns) or facts.now_ns
-    return Outage((earliest_ns, facts.now_ns), facts.now_ns, is_begin_seen=_is_begin_seen(facts))
+    return Outage(TimeBounds(earliest_ns, facts.now_ns), facts.now_ns, is_begin_seen=_is_begin_seen(facts))
 
 
 def _extend(outage: Outage, facts: _Facts) -> Outage:
     """Return an outage with what the present reports show, while writes are down."""
     until_ns = max(outage.lasted_until_ns, facts.down_until_ns)
-    is_long = until_ns - outage.began_ns[1] >= 2 * facts.evidence.paced(STOPPED_NS)
+    is_long = until_ns - outage.began_ns.latest >= 2 * facts.evidence.paced(STOPPED_NS)
     has_kept_leader = bool(facts.leadership.exists) and is_long and not outage.is_leaderless
     extended = replace(
         outage,
@@ -229,7 +230,7 @@ def _in_hindsight(facts: _Facts) -> tuple[Outage, ...]:
 
 def _has_ended_unseen(outage: Outage, facts: _Facts) -> bool:
     """Return whether writes were applied while the monitor saw no member. A full database still accepts deletions."""
-    has_written = outage.began_ns[1] < facts.blind_until_ns == facts.history.since_ns
+    has_written = outage.began_ns.latest < facts.blind_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
 
 
@@ -284,7 +285,7 @@ def _begin_with_silence(facts: _Facts) -> Outage:
     recent_writes = sum(rise.at_ns > silent_ns - MAX_GAP_NS for rise in facts.rises)
     was_writing = was_busy or recent_writes >= _REGULAR_WRITES
     return Outage(
-        (earliest_ns, latest_ns),
+        TimeBounds(earliest_ns, latest_ns),
         latest_ns,
         certainty=Certainty.PROBABLE if was_writing else Certainty.SUSPECTED,
         is_begin_seen=facts.history.since_ns < silent_ns,
@@ -330,13 +331,13 @@ def _is_begin_seen(facts: _Facts) -> bool:
 def _has_late_write(outage: Outage, facts: _Facts) -> bool:
     """Return whether a write of the old leader has turned up, while no time of an election was certain yet."""
     is_undated = outage.is_leaderless and not outage.shortest_ns
-    return is_undated and any(rise.at_ns > outage.began_ns[1] for rise in facts.rises)
+    return is_undated and any(rise.at_ns > outage.began_ns.latest for rise in facts.rises)
 
 
 def _beginning_after(outage: Outage, rise: Rise) -> Outage:
     """Return an outage of which only the time after this write is certain."""
     until_ns = max(outage.lasted_until_ns, rise.at_ns)
-    return replace(outage, began_ns=(outage.began_ns[0], rise.at_ns), lasted_until_ns=until_ns)
+    return replace(outage, began_ns=TimeBounds(outage.began_ns.earliest, rise.at_ns), lasted_until_ns=until_ns)
 
 
 # --- How certain it is ------------------------------------------------------------------------------------------------
@@ -366,7 +367,7 @@ def _was_quiet(outage: Outage, facts: _Facts) -> bool:
     evidence = facts.evidence
     highest = facts.history.highest
     would_be_known = outage.shortest_ns <= STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid))
-    has_written = highest is not None and highest.at_ns > outage.began_ns[1] + facts.period_ns
+    has_written = highest is not None and highest.at_ns > outage.began_ns.latest + facts.period_ns
     return would_be_known and not has_written
 
 
@@ -391,7 +392,7 @@ def _is_crawling(outage: Outage, facts: _Facts) -> bool:
 
 def _first_write_after(outage: Outage, facts: _Facts) -> Rise | None:
     # A write in the poll that still showed the outage does not count: a full database accepts deletions.
-    after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns[1])
+    after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns.latest)
     return next((rise for rise in facts.rises if rise.at_ns > after_ns), None)
 
 
@@ -400,9 +401,9 @@ def _end_with_write(outage: Outage, rise: Rise, facts: _Facts) -> Outage:
     if not facts.was_busy_before(outage):
         is_found_late = facts.now_ns - rise.at_ns > facts.period_ns
         return replace(outage, ended_ns=rise.at_ns if is_found_late else facts.now_ns)
-    if has_missed_writes(facts.history, outage.began_ns[1]):
+    if has_missed_writes(facts.history, outage.began_ns.latest):
         return replace(outage, ended_ns=rise.at_ns)
-    paused_until_ns = rise.after_ns if outage.shortest_ns else _election_until_ns(outage.began_ns[1], rise, facts)
+    paused_until_ns = rise.after_ns if outage.shortest_ns else _election_until_ns(outage.began_ns.latest, rise, facts)
     return replace(outage, lasted_until_ns=max(outage.lasted_until_ns, paused_until_ns), ended_ns=rise.at_ns)
 
 
@@ -447,7 +448,7 @@ def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
         return False
     # The last status of a dead leader still counts as valid until an attempt to connect to it has failed.
     observer = facts.evidence.valid.get(leader)
-    is_outdated = observer is not None and observer.report.reported_ns < outage.began_ns[1] < facts.now_ns
+    is_outdated = observer is not None and observer.report.reported_ns < outage.began_ns.latest < facts.now_ns
     return not is_outdated
 
 
@@ -457,11 +458,11 @@ def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
         return False
     first = facts.rises[0]
     last = facts.rises[-1]
-    return first.term < last.term == facts.state.term and last.at_ns >= outage.began_ns[0]
+    return first.term < last.term == facts.state.term and last.at_ns >= outage.began_ns.earliest
 
 
 def _is_followed_for_long(outage: Outage, facts: _Facts) -> bool:
     """Return whether a member has become a follower since, and stayed one. Without a leader, it would campaign."""
     observers = facts.evidence.valid.values()
     roles = (observer.report.role for observer in observers if is_steady_follower(observer, 3 * ELECTION_NS))
-    return any(role.at_ns > outage.began_ns[1] for role in roles if role is not None)
+    return any(role.at_ns > outage.began_ns.latest for role in roles if role is not None)

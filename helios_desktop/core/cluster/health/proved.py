@@ -56,7 +56,7 @@ def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], 
         return Leadership(False if outage.is_proved else None)
 
     # What was said before an outage is about the leader that was lost.
-    since_ns = 0 if outage is None else outage.began_ns[1]
+    since_ns = 0 if outage is None else outage.began_ns.latest
     last = evidence.last_leadership or LeadershipSpan("", 0, 0)
     named_leaders = []
     for node in evidence.valid.keys() - losses.keys():

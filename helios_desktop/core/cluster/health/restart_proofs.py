@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import KEPT_RISES
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS, EpochNs
 
 STARTUP_NS: Final = 15 * NS
@@ -37,17 +38,17 @@ def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tupl
         return outages
 
     # The candidate is the last outage that overlaps the downtime, or else the first one after it.
-    place = sum(outage.began_ns[0] < downtime.until_ns for outage in outages)
+    place = sum(outage.began_ns.earliest < downtime.until_ns for outage in outages)
     if place and (outages[place - 1].ended_ns or 0) >= downtime.since_ns:
         place -= 1
     earlier = outages[:place]
     later = outages[place:]
 
     # What was seen at that time, or while the processes were starting, is the same outage.
-    if later and later[0].began_ns[0] <= downtime.until_ns + STARTUP_NS:
+    if later and later[0].began_ns.earliest <= downtime.until_ns + STARTUP_NS:
         return (*earlier, _proved(later[0], downtime, evidence).after(earlier), *later[1:])
-    ended_ns = later[0].began_ns[0] if later else None
-    unseen = Outage((downtime.earliest_ns, downtime.since_ns), downtime.until_ns, ended_ns)
+    ended_ns = later[0].began_ns.earliest if later else None
+    unseen = Outage(TimeBounds(downtime.earliest_ns, downtime.since_ns), downtime.until_ns, ended_ns)
     return (*earlier, unseen.after(earlier), *later)
 
 
@@ -135,4 +136,4 @@ def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
 
     if downtime.since_ns < earliest_ns:
         earliest_ns = downtime.earliest_ns
-    return replace(proved, began_ns=(earliest_ns, downtime.since_ns), is_begin_seen=True)
+    return replace(proved, began_ns=TimeBounds(earliest_ns, downtime.since_ns), is_begin_seen=True)

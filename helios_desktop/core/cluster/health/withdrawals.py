@@ -67,7 +67,7 @@ def restore_guesses(state: ClusterState) -> ClusterState:
 def _has_restart(outage: Outage, state: ClusterState) -> bool:
     starts = filter(None, (observer.report.started_ns for observer in state.observers.values()))
     # An uptime has whole seconds.
-    return any(outage.began_ns[0] < started.value <= (outage.ended_ns or 0) + NS for started in starts)
+    return any(outage.began_ns.earliest < started.value <= (outage.ended_ns or 0) + NS for started in starts)
 
 
 def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership) -> bool:
@@ -75,7 +75,7 @@ def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership)
     leaderships = {(leadership.leader, leadership.term)} if leadership.leader else set()
     for span in reversed(evidence.state.leaderships):
         leaderships.add((span.leader, span.term))
-        if span.since_ns <= outage.began_ns[0]:
+        if span.since_ns <= outage.began_ns.earliest:
             break
     return len(leaderships) <= 1
 
@@ -94,7 +94,7 @@ def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
         return False
 
     lost_members = (member for member in evidence.state.health.members.values() if member.is_lost)
-    long_before_ns = outage.began_ns[0] - CALM_NS
+    long_before_ns = outage.began_ns.earliest - CALM_NS
     # The cluster had its quorum without these, so they say nothing about the outage.
     long_lost = {member.id for member in lost_members if (member.since_ns or 0) < long_before_ns}
     watched_voters = filter(evidence.is_watched, evidence.voters - long_lost)
@@ -103,7 +103,7 @@ def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
 
 def _has_kept_running(node: str, outage: Outage, evidence: Evidence) -> bool:
     observer = evidence.valid.get(node)
-    since_ns = outage.began_ns[1]
+    since_ns = outage.began_ns.latest
     started = None if observer is None else observer.report.started_ns
     has_old_uptime = started is not None and started.value < since_ns and started.at_ns > outage.lasted_until_ns
     return has_old_uptime or evidence.is_running(node, since_ns)

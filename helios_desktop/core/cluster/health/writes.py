@@ -245,7 +245,7 @@ class _Facts:
         outage = evidence.last_outage
         if outage is None or outage.ended_ns is not None:
             return False
-        if rises and rises[-1].at_ns > outage.began_ns[1]:
+        if rises and rises[-1].at_ns > outage.began_ns.latest:
             return False
 
         is_stall = not (outage.is_leaderless or outage.is_probable)

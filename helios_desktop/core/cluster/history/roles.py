@@ -87,7 +87,7 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         for span in state.blind_spans
     ]
     leaderless = [
-        LeadershipInterval(None, None, outage.began_ns[1], _certain_until_ns(outage, state), outage=outage)
+        LeadershipInterval(None, None, outage.began_ns.latest, _certain_until_ns(outage, state), outage=outage)
         for outage in state.outages
         if outage.is_leaderless and outage.is_proved
     ]
@@ -127,7 +127,7 @@ def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState
 def leadership_at(state: ClusterState, at_ns: int) -> LeadershipInterval | None:
     """Return the entry of `leadership_intervals` that contains a time; None if the state does not reach that time."""
     leadership_count = bisect_right(state.leaderships, at_ns, key=lambda span: span.since_ns)
-    outage_count = bisect_right(state.outages, at_ns, key=lambda outage: outage.began_ns[0])
+    outage_count = bisect_right(state.outages, at_ns, key=lambda outage: outage.began_ns.earliest)
     if not leadership_count:
         return None
 
@@ -156,7 +156,7 @@ def kept_since_ns(state: ClusterState) -> EpochNs | None:
     """
     starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
     if len(state.outages) >= MAX_SPANS:
-        starts_ns.append(state.outages[0].began_ns[1])
+        starts_ns.append(state.outages[0].began_ns.latest)
     return max(starts_ns, default=None)
 
 

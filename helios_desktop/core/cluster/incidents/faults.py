@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, Span
+from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
 # These limits were chosen with random sequences of faults, and checked on recordings of etcd and of the Go server.
@@ -43,7 +44,7 @@ def _end_ns(span: Span) -> int:
     return span.until_ns if span.is_past else max(span.until_ns, span.last_ns)
 
 
-def covered_ns(periods: Iterable[tuple[int, int]]) -> int:
+def covered_ns(periods: Iterable[RangeNs]) -> int:
     """Return the length of the union of the periods, each a (since_ns, until_ns) pair, in any order."""
     total_ns = 0
     end_ns = 0

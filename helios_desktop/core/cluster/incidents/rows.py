@@ -15,7 +15,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Fault, Incident
 from helios_desktop.core.model.sentences import as_sentence
-from helios_protocol.timestamps import EpochNs
+from helios_protocol.timestamps import DurationNs, EpochNs
 
 END_UNKNOWN: Final = "end unknown"
 
@@ -43,7 +43,7 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
     at_ns: EpochNs
     last_ns: EpochNs
     is_open: bool
-    duration_ns: int
+    duration_ns: DurationNs
     duration: str
     state: str
     what: str
@@ -115,7 +115,7 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
         return max(episodes, key=lambda episode: max(map(overlap_ns, episode)))
 
     spans = [(nearest_episode(span.since_ns, span.until_ns), span) for span in incident.spans]
-    outages = [(nearest_episode(outage.began_ns[1], outage.lasted_until_ns), outage) for outage in incident.outages]
+    outages = [(nearest_episode(outage.began_ns.latest, outage.lasted_until_ns), outage) for outage in incident.outages]
 
     rows = []
     for episode in episodes:

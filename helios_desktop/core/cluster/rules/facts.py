@@ -43,7 +43,7 @@ class Facts:
     @property
     def outage_since_ns(self) -> EpochNs | None:
         """The time by which the latest outage, even if it is over, had certainly begun; None without any outage."""
-        return self.state.outages[-1].began_ns[1] if self.state.outages else None
+        return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> Span | None:
         """Return a matching finding of an earlier tick; None if there is none.

@@ -63,7 +63,7 @@ from helios_protocol.messages import (
     UptimeHistory,
 )
 from helios_protocol.subscription import Ping, Subscribe, Unsubscribe, decode_request
-from helios_protocol.timestamps import NS, EpochNs, parse_duration, parse_timestamp
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, parse_duration, parse_timestamp
 from helios_protocol.topics import Topic
 
 _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
@@ -125,9 +125,9 @@ class Memory(Struct, frozen=True, gc=False):
     names_leader: bool = False
     is_unled: bool = False
     pings_ns: tuple[EpochNs, ...] = ()
-    rtt_ns: int = 0
-    clock_offset_ns: int | None = None
-    offset_error_ns: int = 0
+    rtt_ns: DurationNs = 0
+    clock_offset_ns: OffsetNs | None = None
+    offset_error_ns: DurationNs = 0
     early_uptime: Sourced[Uptime] | None = None
 
     @property

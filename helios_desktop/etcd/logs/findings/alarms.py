@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.etcd.logs.findings.starts import STARTING
 from helios_desktop.etcd.logs.findings.symptoms import MemberLines
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
@@ -95,10 +96,10 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
             ended_ns = None
             if episode.disarmed is not None:
                 until_ns = episode.disarmed.at_ns
-                ended_ns = max(first_ns, until_ns - _APPLY_NS), until_ns + _APPLY_NS
+                ended_ns = TimeBounds(max(first_ns, until_ns - _APPLY_NS), until_ns + _APPLY_NS)
             elif episode.has_faded(next_ns):
                 until_ns = last_ns
-                ended_ns = (last_ns, next_ns)
+                ended_ns = TimeBounds(last_ns, next_ns)
                 text += " The log does not say when that was."
 
             last = episode.disarmed or episode.last
@@ -114,7 +115,7 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
                 detail=alarm.detail,
             )
             earliest_ns = first_ns if episode.is_begin_seen else _earliest_ns(members, episodes[: number - 1])
-            yield fault, LoggedOutage((earliest_ns - _APPLY_NS, first_ns), ended_ns, is_refused=True)
+            yield fault, LoggedOutage(TimeBounds(earliest_ns - _APPLY_NS, first_ns), ended_ns, is_refused=True)
 
 
 def _earliest_ns(members: Sequence[MemberLines], earlier: Sequence[_Episode]) -> int:

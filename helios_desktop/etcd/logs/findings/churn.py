@@ -38,7 +38,7 @@ def election_faults(
 
         old_name = past.name(old.leader)
         new_name = past.name(new.leader)
-        since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
+        since_ns = new.since_ns if outage is None else min(outage.began_ns.latest, new.since_ns)
         fault = LoggedFault(
             cause="leader_change",
             members=(),
@@ -121,7 +121,7 @@ def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[
 def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> bool:
     """Return whether all other voters with a log were stopped too, which does not suggest that this member crashes."""
     others = (past.config(stop.member, stop.since_ns).voters & past.timelines.keys()) - {stop.member}
-    is_shared = all(stops.during(other, stop.ended[0], stop.until_ns + NS) for other in others)
+    is_shared = all(stops.during(other, stop.ended.earliest, stop.until_ns + NS) for other in others)
     return bool(others) and is_shared and stop.ending is not ProcessEnd.CRASHED
 
 

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.etcd.logs.findings.elections import LeaderTransition, has_timed_out
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
@@ -69,7 +70,7 @@ def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[Log
     for transition in transitions:
         if transition.outage is None:
             continue
-        began_ns = transition.outage.began_ns[1]
+        began_ns = transition.outage.began_ns.latest
         for stay in transition.old.last_stays:
             log = past.timelines[stay.member].log
             timers = past.timers(stay.member)
@@ -140,7 +141,7 @@ def _late_leaders(past: ClusterPast, timeline: MemberTimeline) -> Iterator[Logge
 
 
 def _loss(
-    cause: str, name: str, span: tuple[int, int], text: str, evidence: Sequence[LineEntry], *, is_probable: bool
+    cause: str, name: str, span: RangeNs, text: str, evidence: Sequence[LineEntry], *, is_probable: bool
 ) -> LoggedFault:
     until_ns = None if span[1] == NEVER else max(span)
     lines = tuple(entry.line for entry in evidence)
@@ -178,13 +179,13 @@ def _gaps(timeline: MemberTimeline) -> Iterator[_Gap]:
 
 def _is_in_outage(past: ClusterPast, timeline: MemberTimeline, gap: _Gap, outages: list[LoggedOutage]) -> bool:
     """Return whether no member had a leader during the gap. One that is frozen still seems to have it."""
-    index = bisect_right(outages, gap.since_ns, key=lambda outage: outage.began_ns[0])
+    index = bisect_right(outages, gap.since_ns, key=lambda outage: outage.began_ns.earliest)
     if index == 0:
         return False
 
     outage = outages[index - 1]
     due_ns = gap.until_ns - past.timers(timeline.log.member_id).shortest_ns
-    return outage.ended_ns is None or outage.ended_ns[1] >= due_ns
+    return outage.ended_ns is None or outage.ended_ns.latest >= due_ns
 
 
 def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
@@ -273,11 +274,11 @@ def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFa
     if witness is None or member not in past.config(witness.member, until_ns).voters:
         return None
 
-    since_ns = timers.contact_ended(gap.since_ns)[1] if timeout else gap.since_ns
+    since_ns = timers.contact_ended(gap.since_ns).latest if timeout else gap.since_ns
     if witness.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader
         since_ns = witness.since_ns
     elif gap.before is not None and gap.before.leader == member:
-        since_ns = min(since_ns, timers.contact_ended(witness.since_ns)[1])
+        since_ns = min(since_ns, timers.contact_ended(witness.since_ns).latest)
     if not (gap.after or gap.run.end) and until_ns >= past.end_ns - 2 * timers.longest_ns:
         until_ns = NEVER
 
@@ -333,7 +334,7 @@ def _probe_faults(past: ClusterPast, transitions: list[LeaderTransition], losses
     falls: dict[str, list[int]] = defaultdict(list)
     for transition in transitions:
         if transition.outage is not None and transition.outage.is_proved:
-            falls[transition.old.leader].append(transition.outage.began_ns[1])
+            falls[transition.old.leader].append(transition.outage.began_ns.latest)
 
     links: dict[tuple[str, ...], list[LoggedFault]] = defaultdict(list)
     for peer, peer_probes in sorted(probes.items()):

@@ -7,11 +7,11 @@ So the lines about an election are milliseconds apart, and the begin of the outa
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.etcd.logs.findings.stops import Downtime, Stops
 from helios_desktop.etcd.logs.history import LoggedOutage
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, heartbeat_pause_ns
-from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 from helios_protocol.timestamps import NS
@@ -64,7 +64,7 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
     losses = _losses(past, stops, old, last_ns, end_ns)
     blocking = past.blocking(old.leader, last_ns)
     if losses:
-        blocking = max(blocking, past.blocking(old.leader, min(losses[-1][1], last_ns)))
+        blocking = max(blocking, past.blocking(old.leader, min(losses[-1].latest, last_ns)))
     is_quorum_lost = len(losses) >= blocking
     is_elected = new is not None and _is_won(old, new) and (blocking == 1 or _has_voters(past, new))
 
@@ -82,7 +82,7 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
         return None  # a leader hands over before it shuts down
 
     low_ns, high_ns = _outage_began(past, old, causes, losses, blocking, is_elected=is_elected)
-    earliest_ns = 0 if old.elected is None else old.elected[0]
+    earliest_ns = 0 if old.elected is None else old.elected.earliest
     low_ns = max(low_ns, earliest_ns)
     high_ns = max(high_ns, earliest_ns)
 
@@ -94,9 +94,11 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
         leaderless_until_ns = _without_leader_until(past, stops, old, high_ns, limit_ns)
     lasted_ns = min(leaderless_until_ns[:blocking]) if is_quorum_lost else leaderless_until_ns[0]
     if leaderless_until_ns[0] < limit_ns:
-        return LoggedOutage((low_ns, high_ns), (lasted_ns, lasted_ns), is_proved=is_quorum_lost, is_end_seen=False)
+        return LoggedOutage(
+            TimeBounds(low_ns, high_ns), TimeBounds(lasted_ns, lasted_ns), is_proved=is_quorum_lost, is_end_seen=False
+        )
     if new is None:
-        return LoggedOutage((low_ns, high_ns), None, is_proved=is_quorum_lost and lasted_ns == limit_ns)
+        return LoggedOutage(TimeBounds(low_ns, high_ns), None, is_proved=is_quorum_lost and lasted_ns == limit_ns)
 
     if new.elected is None and new.since_ns - high_ns < past.timers(old.leader).shortest_ns:
         # No election is that fast. The member that saw both may have been frozen since it last wrote a line.
@@ -104,8 +106,8 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
         low_ns = max(earliest_ns, min(low_ns, written_ns))
     # If no log shows the election, the members without a log may have held it at once.
     first_ns, last_ns = new.elected or (low_ns, new.since_ns)
-    began = (min(low_ns, last_ns), min(high_ns, last_ns))
-    ended = (max(min(first_ns, lasted_ns), began[0]), last_ns)
+    began = TimeBounds(min(low_ns, last_ns), min(high_ns, last_ns))
+    ended = TimeBounds(max(min(first_ns, lasted_ns), began.earliest), last_ns)
     is_proved = is_elected or (new.elected is not None and is_quorum_lost and _is_contested(old, new))
     return LoggedOutage(began, ended, is_proved=is_proved)
 
@@ -113,12 +115,12 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
 def _outage_began(
     past: ClusterPast,
     old: LoggedLeadership,
-    causes: list[SpanNs],
-    losses: list[SpanNs],
+    causes: list[TimeBounds],
+    losses: list[TimeBounds],
     blocking: int,
     *,
     is_elected: bool,
-) -> SpanNs:
+) -> TimeBounds:
     """Return when an outage began: with its first cause, unless the followers had lost the leader well before that."""
     if losses and (is_elected or not causes):
         timers = past.timers(old.leader)
@@ -129,12 +131,12 @@ def _outage_began(
         if is_elected and old.following is not None:
             # A majority had no heartbeat for an election timeout, or it would not have voted.
             # So a leader that was killed just before the election had stood still already.
-            high_ns = timers.contact_ended(old.following.since_ns)[1]
+            high_ns = timers.contact_ended(old.following.since_ns).latest
 
         limits_ns = (max(first_ns, last_ns - timers.shortest_ns) for first_ns, last_ns in causes)
         if all(low_ns < high_ns < limit_ns for limit_ns in limits_ns):
-            return low_ns, max(low_ns, high_ns)
-    return min(causes, key=lambda span: span[1])
+            return TimeBounds(low_ns, max(low_ns, high_ns))
+    return min(causes, key=lambda bounds: bounds.latest)
 
 
 def _without_leader_until(
@@ -149,7 +151,7 @@ def _without_leader_until(
         spans = [(since_ns, since_ns), *((entry.line.first_ns, entry.line.last_ns) for entry in campaigns)]
         at_ns = since_ns
         while stop := stops.during(member, at_ns, end_ns):
-            spans.append((stop.ended[0], stop.until_ns))
+            spans.append((stop.ended.earliest, stop.until_ns))
             at_ns = stop.until_ns
 
         until_ns = merge_spans(spans, pause_ns)[0][1]
@@ -210,7 +212,7 @@ def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -
     return None
 
 
-def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> SpanNs:
+def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> TimeBounds:
     """Return when a member lost contact, if it gave up its leader with the line `left`."""
     timers = past.timers(stay.member)
     low_ns, high_ns = timers.contact_ended(left.at_ns)
@@ -222,17 +224,17 @@ def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> SpanNs:
 
     earliest_ns = stay.since_ns if stay.is_begin_seen else stay.since_ns - 2 * timers.longest_ns
     low_ns = max(low_ns, earliest_ns)
-    return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
+    return TimeBounds(low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns)
 
 
-def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> SpanNs:
+def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> TimeBounds:
     """Return when a leader paused, if it sent its last heartbeat at that time."""
     heartbeat_ns = past.timers(leader).heartbeat_ns
     margin_ns = heartbeat_ns + past.timelines[leader].log.slack_ns
-    return sent_ns - margin_ns, sent_ns + heartbeat_ns + margin_ns
+    return TimeBounds(sent_ns - margin_ns, sent_ns + heartbeat_ns + margin_ns)
 
 
-def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[SpanNs]:
+def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[TimeBounds]:
     """Yield when the leadership ended according to the log of the leader."""
     own = old.own
     timers = past.timers(old.leader)
@@ -249,13 +251,13 @@ def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Itera
 
     low_ns, high_ns = contact_ended(past, own, own.left)
     if own.left.tag is Tag.STEPPED_DOWN:
-        yield low_ns, high_ns
+        yield TimeBounds(low_ns, high_ns)
     elif is_deposed(own):
-        yield at_ns - DELAY_NS - log.slack_ns, at_ns + log.slack_ns
+        yield TimeBounds(at_ns - DELAY_NS - log.slack_ns, at_ns + log.slack_ns)
     elif old.following is not None and old.following.elected is None:
-        yield min(low_ns, max(own.since_ns, log.last_written_ns(at_ns))), at_ns  # it may have been frozen
+        yield TimeBounds(min(low_ns, max(own.since_ns, log.last_written_ns(at_ns))), at_ns)  # it may have been frozen
     else:
-        yield low_ns, at_ns
+        yield TimeBounds(low_ns, at_ns)
 
 
 def is_deposed(stay: Stay | None) -> bool:
@@ -263,7 +265,7 @@ def is_deposed(stay: Stay | None) -> bool:
     return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
 
 
-def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int, end_ns: int) -> list[SpanNs]:
+def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int, end_ns: int) -> list[TimeBounds]:
     """Return when each voter lost the leader for good, the first one first. The leader counts if it gave up."""
     stays = {stay.member: stay for stay in old.last_stays}
     losses = []
@@ -274,14 +276,14 @@ def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int
                 low_ns, high_ns = contact_ended(past, stay, stay.left)
                 is_informed = member == old.leader or is_deposed(old.own) or is_deposed(stay)
                 is_sudden = is_informed and not has_timed_out(stay)
-                losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
+                losses.append(TimeBounds(low_ns, stay.left.at_ns if is_sudden else high_ns))
         elif stop := _last_stop(past, stops, member, (stay or old).since_ns, last_ns, end_ns):
             low_ns, high_ns = stop.ended
             if old.own is None and member != old.leader:
                 # A leader without a log can have ended shortly before, unnoticed.
                 low_ns -= 2 * past.timers(member).longest_ns
-            losses.append((low_ns, high_ns))
-    return sorted(losses, key=lambda span: span[1])
+            losses.append(TimeBounds(low_ns, high_ns))
+    return sorted(losses, key=lambda bounds: bounds.latest)
 
 
 def _last_stop(

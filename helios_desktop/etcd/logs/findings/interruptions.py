@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.etcd.logs.findings.elections import (
     LeaderTransition,
     contact_ended,
@@ -17,7 +18,6 @@ from helios_desktop.etcd.logs.findings.elections import (
 )
 from helios_desktop.etcd.logs.findings.stops import Stops
 from helios_desktop.etcd.logs.history import LoggedFault, LoggedOutage
-from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.etcd.logs.timeline.members import NEVER, Stay
 from helios_protocol.timestamps import NS
@@ -32,7 +32,7 @@ class _Absence(NamedTuple):
     """
 
     member: str
-    began: SpanNs
+    began: TimeBounds
     until_ns: int
     is_back: bool
 
@@ -42,13 +42,13 @@ def find_interruptions(
 ) -> Iterator[LoggedOutage]:
     """Yield the outages within each leadership. `pauses` are those that leaders measured themselves, oldest first."""
     ends_ns = {
-        transition.old: transition.outage.began_ns[1] for transition in transitions if transition.outage is not None
+        transition.old: transition.outage.began_ns.latest for transition in transitions if transition.outage is not None
     }
     for leadership in past.leaderships:
         end_ns = ends_ns.get(leadership, NEVER if leadership.following is None else leadership.following.since_ns)
         absences = [*_of_leader(past, leadership, pauses), *_of_followers(past, stops, leadership, end_ns)]
         yield from _without_quorum(
-            past, leadership, [absence for absence in absences if absence.began[1] < absence.until_ns], end_ns
+            past, leadership, [absence for absence in absences if absence.began.latest < absence.until_ns], end_ns
         )
 
 
@@ -97,7 +97,7 @@ def _without_quorum(
         voters = members & past.config(leadership.leader, at_ns).voters
         return leadership.leader in members or len(voters) >= past.blocking(leadership.leader, at_ns)
 
-    edges = [(at_ns, absence) for absence in absences for at_ns in (absence.began[1], absence.until_ns)]
+    edges = [(at_ns, absence) for absence in absences for at_ns in (absence.began.latest, absence.until_ns)]
     edges = sorted((at_ns, absence) for at_ns, absence in edges if at_ns < end_ns)
 
     present: list[_Absence] = []
@@ -116,11 +116,11 @@ def _without_quorum(
         elif since_ns is not None:
             if any(absence.is_back for absence in changed):
                 # The outage began, at the earliest, when enough of the absences can have begun.
-                for low_ns in sorted(absence.began[0] for absence in involved):
-                    if blocks([absence for absence in involved if absence.began[0] <= low_ns], since_ns):
+                for low_ns in sorted(absence.began.earliest for absence in involved):
+                    if blocks([absence for absence in involved if absence.began.earliest <= low_ns], since_ns):
                         break
                 slack_ns = max(past.timelines[absence.member].log.slack_ns for absence in changed if absence.is_back)
-                began = (max(low_ns, leadership.since_ns), max(since_ns, leadership.since_ns))
-                ended = (max(since_ns, at_ns - DELAY_NS - slack_ns), at_ns + slack_ns)
+                began = TimeBounds(max(low_ns, leadership.since_ns), max(since_ns, leadership.since_ns))
+                ended = TimeBounds(max(since_ns, at_ns - DELAY_NS - slack_ns), at_ns + slack_ns)
                 yield LoggedOutage(began, ended)
             since_ns = None

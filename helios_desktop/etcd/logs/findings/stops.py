@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import Final
 
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
-from helios_desktop.etcd.logs.timeline.identities import SpanNs
 from helios_desktop.etcd.logs.timeline.leaders import DELAY_NS, NO_RESPONSE, ClusterPast, error_of
 from helios_desktop.etcd.logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, MemberTimeline, Run, Stay
 from helios_protocol.timestamps import NS
@@ -70,7 +70,7 @@ class Downtime:
 
     member: str
     ending: ProcessEnd
-    ended: SpanNs
+    ended: TimeBounds
     since_ns: int
     evidence: list[LineEntry]
     until_ns: int = NEVER
@@ -97,7 +97,7 @@ class Downtime:
             variant=_VARIANTS.get(self.ending, ""),
             is_lost=True,
             is_probable=is_seen_by_peers,
-            is_begin_seen=self.ended[1] - self.ended[0] < _EXACT_NS,
+            is_begin_seen=self.ended.latest - self.ended.earliest < _EXACT_NS,
         )
         return fault if self.is_end_seen else fault.known_until(self.until_ns)
 
@@ -217,7 +217,7 @@ class Stops:
             latest_ns = run.last.at_ns + DELAY_NS
             if restart is not None:
                 latest_ns = min(latest_ns, max(at_ns, restart.first.at_ns))
-            ended = (at_ns - slack_ns, latest_ns)
+            ended = TimeBounds(at_ns - slack_ns, latest_ns)
             return Downtime(member, _logged_ending(run.end), ended, since_ns=at_ns, evidence=[run.end], run=run)
         if restart is None:
             return None
@@ -228,15 +228,15 @@ class Stops:
         closing = self._closing(member, last_ns, start.at_ns, DELAY_NS + slack_ns)
         if closing and not _REFUSED.search(error_of(closing)):
             at_ns = max(closing.at_ns, last_ns)
-            ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
+            ended = TimeBounds(max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
             ending = ProcessEnd.KILLED if _ABRUPT.search(error_of(closing)) else ProcessEnd.CLOSED
             return Downtime(member, ending, ended, since_ns=at_ns, evidence=[closing, start], run=run)
         if not timeline.log.covers(run.last_ns, start.at_ns):
-            ended = (last_ns, start.at_ns)
+            ended = TimeBounds(last_ns, start.at_ns)
             return Downtime(member, ProcessEnd.UNNOTICED, ended, since_ns=start.at_ns, evidence=[start], run=run)
 
         probe = _first(self._probes[member], last_ns + _EXACT_NS, start.at_ns)
-        ended = (last_ns, (probe or start).at_ns)
+        ended = TimeBounds(last_ns, (probe or start).at_ns)
         evidence = [start, probe] if probe else [start]
         ending = ProcessEnd.MACHINE_LOST if probe and NO_RESPONSE.search(error_of(probe)) else ProcessEnd.UNNOTICED
 
@@ -247,7 +247,7 @@ class Stops:
             if leader_loss is not None:
                 ended, entry = leader_loss
                 evidence = [start, entry]
-        return Downtime(member, ending, ended, since_ns=ended[1], evidence=evidence, run=run)
+        return Downtime(member, ending, ended, since_ns=ended.latest, evidence=evidence, run=run)
 
     def _closing(self, member: str, last_ns: int, start_ns: int, margin_ns: int) -> LineEntry | None:
         """Return the first connection that was closed after the last line of a process, and stayed so until the next.
@@ -259,7 +259,7 @@ class Stops:
         last = bisect_right(closings, start_ns, key=lambda closing: closing[0].at_ns)
         return next((entry for entry, until_ns in closings[first:last] if until_ns >= start_ns - margin_ns), None)
 
-    def _missed(self, stay: Stay, silent: SpanNs) -> tuple[SpanNs, LineEntry] | None:
+    def _missed(self, stay: Stay, silent: TimeBounds) -> tuple[TimeBounds, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
         leadership = self._past.leadership_of(stay)
         timers = self._past.timers(stay.member)
@@ -276,9 +276,9 @@ class Stops:
             return None
 
         losses = step_downs or sorted(losses, key=lambda entry: entry.at_ns)
-        low_ns = timers.contact_ended(losses[0].at_ns)[0] if is_leader_involved else since_ns
-        high_ns = timers.contact_ended(losses[-1].at_ns)[1]
-        return (max(low_ns, since_ns), max(high_ns, since_ns)), losses[0]
+        low_ns = timers.contact_ended(losses[0].at_ns).earliest if is_leader_involved else since_ns
+        high_ns = timers.contact_ended(losses[-1].at_ns).latest
+        return TimeBounds(max(low_ns, since_ns), max(high_ns, since_ns)), losses[0]
 
     def _by_peers(self, member: str, timeline: MemberTimeline | None) -> Iterator[Downtime]:
         """Yield the stops for which the member's own log is missing, or has ended."""
@@ -294,12 +294,12 @@ class Stops:
             at_ns = entry.at_ns
             if not _REFUSED.search(error):
                 ending = ProcessEnd.CUT if _ABRUPT.search(error) else ProcessEnd.CLOSED
-                ended = (at_ns - DELAY_NS, at_ns)
+                ended = TimeBounds(at_ns - DELAY_NS, at_ns)
                 stop = Downtime(member, ending, ended, since_ns=at_ns, evidence=[entry], run=run)
             elif self._past.is_awaited(member, at_ns):
                 continue
             else:
-                ended = (at_ns - FIRST_PROBE_NS, at_ns)
+                ended = TimeBounds(at_ns - FIRST_PROBE_NS, at_ns)
                 stop = Downtime(member, ProcessEnd.REFUSING, ended, since_ns=at_ns, evidence=[entry])
 
             self._find_end(stop, at_ns)

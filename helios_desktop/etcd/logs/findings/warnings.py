@@ -9,13 +9,14 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.log_warnings import MAX_WARNINGS, LogWarning
 from helios_desktop.etcd.logs.history import LoggedFault, LogHistory
 from helios_desktop.etcd.logs.parse.line import Burst, LogFile
 from helios_desktop.etcd.logs.parse.messages import FATAL_LEVELS
 from helios_desktop.etcd.logs.parse.tally import merged, similar
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs
 from helios_desktop.etcd.logs.timeline.members import NEVER
 from helios_protocol.timestamps import NS
 
@@ -60,8 +61,8 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
         LoggedFault(
             cause="no_leader",
             members=(),
-            since_ns=outage.began_ns[0],
-            until_ns=outage.ended_ns[1] if outage.ended_ns else None,
+            since_ns=outage.began_ns.earliest,
+            until_ns=outage.ended_ns.latest if outage.ended_ns else None,
             text="",
             lines=(),
         )
@@ -70,7 +71,7 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
     ]
 
     @cache
-    def explained_times(causes: frozenset[str], member: str, peer: str) -> list[SpanNs]:
+    def explained_times(causes: frozenset[str], member: str, peer: str) -> list[RangeNs]:
         spans = []
         for fault in (*faults, *leaderless):
             is_cause = fault.cause in causes or (fault.is_lost and "lost" in causes)

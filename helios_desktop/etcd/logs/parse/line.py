@@ -5,6 +5,9 @@ from typing import Self
 
 from msgspec import Struct
 
+from helios_desktop.core.model.times import RangeNs
+from helios_protocol.timestamps import DurationNs, EpochNs
+
 
 class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
     """A line that matters, without its envelope, and without secrets.
@@ -25,12 +28,12 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
 
     file: str
     number: int
-    at_ns: int
+    at_ns: EpochNs
     level: str
     msg: str
     fields: Mapping[str, str | int | float] = {}
     count: int = 1
-    span_ns: tuple[int, int] | None = None
+    span_ns: RangeNs | None = None
 
     @property
     def first_ns(self) -> int:
@@ -63,7 +66,7 @@ class Burst(Struct, gc=False):
     first_s: float
     last_s: float
     count: int = 0
-    worst_ns: int = 0
+    worst_ns: DurationNs = 0
     is_last: bool = False
 
     @property

@@ -13,6 +13,7 @@ from typing import Any, Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.etcd.distributions import POD, layout_of
 from helios_desktop.etcd.logs.parse.envelopes import (
     CRASH,
@@ -386,7 +387,7 @@ class _Parser:
         at_s: float,
         fields: Fields,
         count: int = 1,
-        span_ns: tuple[int, int] | None = None,
+        span_ns: RangeNs | None = None,
     ) -> None:
         line = LogLine(
             file=self._name,

@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag
 from helios_protocol.timestamps import NS
 
@@ -16,7 +17,7 @@ _STEPS: Final = {
 """How far the term in a line can be ahead of the last one that the member has logged."""
 
 
-def find_holes(entries: Sequence[LineEntry]) -> Iterator[tuple[int, int]]:
+def find_holes(entries: Sequence[LineEntry]) -> Iterator[RangeNs]:
     """Yield the times of the lines before and after each hole, in order. Not every hole leaves a trace."""
     process = _Process()
     first = 0

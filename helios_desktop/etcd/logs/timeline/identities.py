@@ -8,13 +8,12 @@ from dataclasses import dataclass, field
 from itertools import chain, islice, pairwise
 from typing import Final
 
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.etcd.logs.parse.line import LogFile, LogLine
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, Tag, as_id, read_config, read_entry
 from helios_desktop.etcd.logs.timeline.holes import find_holes
-from helios_protocol.timestamps import NS, EpochNs
-
-SpanNs = tuple[EpochNs, EpochNs]
+from helios_protocol.timestamps import NS
 
 _DISORDER_NS: Final = 3 * NS
 """If the time in a file goes back by more, another log begins there."""
@@ -48,8 +47,8 @@ class MemberLog:
     name: str
     host: str
     entries: list[LineEntry]
-    covered: list[SpanNs]
-    written: list[SpanNs]
+    covered: list[RangeNs]
+    written: list[RangeNs]
     offset_ns: int = 0
     slack_ns: int = 0
 
@@ -104,7 +103,7 @@ class _Part:
     cluster_id: str = ""
     name: str = ""
     entries: list[LineEntry] = field(default_factory=list)
-    written: list[SpanNs] = field(default_factory=list)
+    written: list[RangeNs] = field(default_factory=list)
     is_mixed: bool = False
 
     @property
@@ -113,7 +112,7 @@ class _Part:
         return [f"name {self.name}"] if self.name else _file_origins(self.file)
 
     @property
-    def span(self) -> SpanNs:
+    def span(self) -> RangeNs:
         """The time from the part's first line to its last line."""
         times = [entry.at_ns for entry in self.entries]
         first_ns = min(times, default=self.written[0][0])

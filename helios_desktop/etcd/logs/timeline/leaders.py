@@ -9,10 +9,11 @@ from functools import cached_property
 from itertools import pairwise
 from typing import Final, TypeVar
 
+from helios_desktop.core.model.times import RangeNs, TimeBounds
 from helios_desktop.etcd.logs.history import LoggedFault
 from helios_desktop.etcd.logs.parse.thinning import merge_spans
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, as_id
-from helios_desktop.etcd.logs.timeline.identities import ClusterLogs, SpanNs
+from helios_desktop.etcd.logs.timeline.identities import ClusterLogs
 from helios_desktop.etcd.logs.timeline.members import NEVER, MemberTimeline, Run, Stay, Timers, read_timeline
 from helios_protocol.timestamps import NS
 
@@ -39,7 +40,7 @@ class LoggedLeadership:
     term: int
     leader: str
     stays: list[Stay] = field(default_factory=list)
-    elected: SpanNs | None = None
+    elected: TimeBounds | None = None
     following: "LoggedLeadership | None" = None
 
     @property
@@ -166,13 +167,13 @@ class ClusterPast:
         index = bisect_left(stays, run.since_ns, key=lambda stay: stay.since_ns)
         return index < len(stays) and stays[index].ballot is not None and stays[index].term <= before.term
 
-    def _elected(self, leadership: LoggedLeadership) -> SpanNs | None:
+    def _elected(self, leadership: LoggedLeadership) -> TimeBounds | None:
         for stay in sorted(leadership.stays, key=lambda stay: stay.first.tag is not Tag.LEADER):
             slack_ns = self.timelines[stay.member].log.slack_ns
             if stay.first.tag is Tag.LEADER:
-                return stay.since_ns - slack_ns, stay.since_ns + slack_ns
+                return TimeBounds(stay.since_ns - slack_ns, stay.since_ns + slack_ns)
             if stay.ballot is not None and not self._may_be_late(stay):
-                return stay.ballot.at_ns - DELAY_NS - slack_ns, stay.since_ns + slack_ns
+                return TimeBounds(stay.ballot.at_ns - DELAY_NS - slack_ns, stay.since_ns + slack_ns)
         return None
 
     def _may_be_late(self, stay: Stay) -> bool:
@@ -187,7 +188,7 @@ class FaultTimes:
     """When members had any of some faults. The name "" stands for any member."""
 
     def __init__(self, faults: Iterable[LoggedFault]) -> None:
-        spans: dict[str, list[SpanNs]] = defaultdict(list)
+        spans: dict[str, list[RangeNs]] = defaultdict(list)
         for fault in faults:
             for name in ("", *fault.members):
                 spans[name].append((fault.since_ns, NEVER if fault.until_ns is None else fault.until_ns))

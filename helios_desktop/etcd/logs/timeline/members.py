@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple
 
+from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.etcd.logs.parse.messages import duration_ns
 from helios_desktop.etcd.logs.timeline.entries import LineEntry, MemberIds, Tag, read_config
 from helios_desktop.etcd.logs.timeline.identities import MemberLog
@@ -34,10 +35,12 @@ class Timers:
     longest_ns: int = 5 * NS
     heartbeat_ns: int = NS // 2
 
-    def contact_ended(self, noticed_ns: int) -> tuple[int, int]:
+    def contact_ended(self, noticed_ns: int) -> TimeBounds:
         """Return when contact ended, if a timeout showed it at that time. That takes one to two election timeouts."""
         heartbeat_ns = min(self.heartbeat_ns, self.shortest_ns // 5)
-        return noticed_ns - 2 * self.longest_ns - self.heartbeat_ns, noticed_ns - self.shortest_ns + 2 * heartbeat_ns
+        earliest_ns = noticed_ns - 2 * self.longest_ns - self.heartbeat_ns
+        latest_ns = noticed_ns - self.shortest_ns + 2 * heartbeat_ns
+        return TimeBounds(earliest_ns, latest_ns)
 
 
 class RaftState(NamedTuple):

@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.state import BlindSpan, ClusterState, MemberCha
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.times import TimeBounds
 from tests.core.cluster.health.test_outages import assert_is_proved, come_back, running_for_a_day
 from tests.core.cluster.health.test_plain_servers import Plain
 from tests.support.fold_driver import NS, START_S, THREE
@@ -27,7 +28,7 @@ def at(second: int) -> int:
 
 def updated(state: ClusterState, verdict: WriteVerdict, since_s: int, until_s: int, **fields: Any) -> Outage:
     """Return what becomes of an open outage while no leader is known."""
-    outage = Outage((at(since_s), at(since_s)), at(until_s), **fields)
+    outage = Outage(TimeBounds(at(since_s), at(since_s)), at(until_s), **fields)
     return update_outages(Evidence(replace(state, outages=(outage,))), Leadership(), verdict, is_elected=False)[0]
 
 

@@ -30,7 +30,11 @@ def come_back(cluster: Plain, nodes: Collection[str], uptime_s: int = 1) -> None
 
 
 def seconds(outage: Outage) -> Mapping[str, float]:
-    times_ns = {"earliest": outage.began_ns[0], "latest": outage.began_ns[1], "lasted": outage.lasted_until_ns}
+    times_ns = {
+        "earliest": outage.began_ns.earliest,
+        "latest": outage.began_ns.latest,
+        "lasted": outage.lasted_until_ns,
+    }
     return {name: (at_ns - START_S * NS) / NS for name, at_ns in times_ns.items()}
 
 

@@ -263,7 +263,7 @@ def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
     failed_ns = cluster.now_ns
     cluster.fail(THREE[1:])
     cluster.run(20)
-    assert failed_ns - cluster.state.outages[0].began_ns[0] <= 10 * NS
+    assert failed_ns - cluster.state.outages[0].began_ns.earliest <= 10 * NS
 
 
 @pytest.mark.slow
@@ -321,7 +321,7 @@ def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -
         for _status in range(4):
             driver.status("node1:8080", "Leader", node="node1")
             driver.wait(5)
-    assert [outage.began_ns[1] for outage in driver.state.outages] == [failed_ns]
+    assert [outage.began_ns.latest for outage in driver.state.outages] == [failed_ns]
     assert driver.state.health.members["node3"].since_ns == failed_ns
 
 

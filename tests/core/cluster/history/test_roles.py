@@ -11,6 +11,7 @@ from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reacha
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.times import TimeBounds
 from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, three_live
 
 START_NS = START_S * NS
@@ -213,11 +214,15 @@ def test_election_of_an_unknown_leader_is_no_leaderless_span() -> None:
 
 
 def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
-    outage = Outage((8, 11), 14, 17, is_leaderless=True)
+    outage = Outage(TimeBounds(8, 11), 14, 17, is_leaderless=True)
     state = ClusterState(
         now_ns=40,
         leaderships=(LeadershipSpan("node1", 1, 0, 12), LeadershipSpan("node2", 2, 17, 30)),
-        outages=(outage, Outage((20, 21), 25, 26), Outage((30, 31), 35, is_leaderless=True, certainty=Certainty.LOCAL)),
+        outages=(
+            outage,
+            Outage(TimeBounds(20, 21), 25, 26),
+            Outage(TimeBounds(30, 31), 35, is_leaderless=True, certainty=Certainty.LOCAL),
+        ),
         blind_spans=(BlindSpan(37),),
     )
     assert [(item.leader, item.is_known, item.until_ns, item.outage) for item in leadership_intervals(state)] == [
@@ -232,7 +237,7 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
 
 
 def test_leader_that_committed_nothing_keeps_its_lane_until_the_election() -> None:
-    outage = Outage((8, 11), 24, 27, is_leaderless=True, had_leader=True)
+    outage = Outage(TimeBounds(8, 11), 24, 27, is_leaderless=True, had_leader=True)
     spans = (LeadershipSpan("node1", 1, 0, 22), LeadershipSpan("node2", 2, 27))
     state = ClusterState(now_ns=40, leaderships=spans, outages=(outage,))
     found = [(lead.leader, lead.until_ns, lead.outage) for lead in leadership_intervals(state)]

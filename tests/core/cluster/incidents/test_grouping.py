@@ -6,6 +6,7 @@ from helios_desktop.core.cluster.incidents.rows import incident_rows, open_rows
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_desktop.core.model.times import TimeBounds
 from tests.core.cluster.reporting import report, watched
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, types
 
@@ -74,12 +75,12 @@ def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
     [(1_990, 2_010, "0.9 to 2.1 s"), (1_000, 2_100, "up to 2.1 s"), (15_000, None, "at least 14 s")],
 )
 def test_duration_of_an_outage_contains_the_truth(lasted_ms: int, ended_ms: int | None, text: str) -> None:
-    outage = Outage((0, NS), lasted_ms * 10**6, ended_ms and ended_ms * 10**6)
+    outage = Outage(TimeBounds(0, NS), lasted_ms * 10**6, ended_ms and ended_ms * 10**6)
     assert outage.text.replace("\xa0", " ") == text
 
 
 def test_longest_outage_has_the_highest_upper_limit_unless_that_hides_a_certain_one() -> None:
-    brief = Outage((0, NS), 2 * NS, 3 * NS)
-    vague = Outage((0, 0), 0, 20 * NS)
-    certain = Outage((0, NS), 16 * NS, 17 * NS)
+    brief = Outage(TimeBounds(0, NS), 2 * NS, 3 * NS)
+    vague = Outage(TimeBounds(0, 0), 0, 20 * NS)
+    certain = Outage(TimeBounds(0, NS), 16 * NS, 17 * NS)
     assert brief.weight < vague.weight < certain.weight

@@ -37,7 +37,7 @@ def test_outage_of_a_quick_restart_begins_within_its_stop() -> None:
     history = _history((10, True, 0.03))
     (stop,) = history.faults
     (outage,) = history.outages
-    assert outage.began_ns[1] <= (stop.until_ns or 0)
+    assert outage.began_ns.latest <= (stop.until_ns or 0)
 
 
 def test_three_kills_in_a_row_are_a_crash_loop() -> None:

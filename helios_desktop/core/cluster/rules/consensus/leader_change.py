@@ -40,7 +40,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # Commits in a new term show an election even if no member names its winner.
         outage = facts.state.outages[-1]
         if outage.is_leaderless and outage.ended_ns is not None and facts.now_ns - outage.ended_ns <= _RECENT_NS:
-            yield _note("there was an election", outage.began_ns[1], outage.ended_ns)
+            yield _note("there was an election", outage.began_ns.latest, outage.ended_ns)
 
 
 def _note(detail: str, since_ns: int, until_ns: int) -> Finding:

@@ -1,0 +1,17 @@
+"""Time ranges, and times that are not known exactly."""
+
+from typing import NamedTuple, TypeAlias
+
+from helios_protocol.timestamps import EpochNs
+
+RangeNs: TypeAlias = tuple[EpochNs, EpochNs]
+"""The start and the end of a time range, in nanoseconds since the epoch."""
+RangeS: TypeAlias = tuple[float, float]
+"""The start and the end of a time range, in seconds since the epoch."""
+
+
+class TimeBounds(NamedTuple):
+    """The earliest and the latest possible time of something that was not observed exactly."""
+
+    earliest: EpochNs
+    latest: EpochNs
