@@ -66,6 +66,7 @@ class Outage(Struct, frozen=True, gc=False):
         earlier_ns: How long before `began_ns` the outage can have begun, within the uncertain end of the previous one.
         observed: If it is not proved: the voters that reported throughout, and wrote nothing.
         unobserved: If it is not proved: the other voters.
+        was_busy_before: Clients wrote until the outage, so the last write dates its start, and the next shows its end.
     """
 
     began_ns: TimeBounds
@@ -81,6 +82,7 @@ class Outage(Struct, frozen=True, gc=False):
     earlier_ns: DurationNs = 0
     observed: tuple[str, ...] = ()
     unobserved: tuple[str, ...] = ()
+    was_busy_before: bool = False
 
     @property
     def is_proved(self) -> bool:

@@ -135,10 +135,6 @@ class _Facts:
         status = self.evidence.status(self.leadership.leader or "")
         return status is not None and status.unapplied >= MIN_BACKLOG
 
-    def was_busy_before(self, outage: Outage) -> bool:
-        """Return whether an outage was dated by the last write of a busy cluster, whose next write shows its end."""
-        return any(rise.at_ns == outage.began_ns.latest < self.now_ns for rise in self.rises)
-
 
 # --- The main path ----------------------------------------------------------------------------------------------------
 
@@ -181,7 +177,7 @@ def _begin(facts: _Facts) -> Outage:
         return _begin_with_silence(facts)
     if _begins_with_last_write(facts):
         wrote_ns = facts.old_rises[-1].at_ns
-        return Outage(TimeBounds(min(facts.not_before_ns, wrote_ns), wrote_ns), wrote_ns)
+        return Outage(TimeBounds(min(facts.not_before_ns, wrote_ns), wrote_ns), wrote_ns, was_busy_before=True)
     earliest_ns = min(facts.not_before_ns, facts.now_ns) or facts.now_ns
     return Outage(TimeBounds(earliest_ns, facts.now_ns), facts.now_ns, is_begin_seen=_is_begin_seen(facts))
 
@@ -289,6 +285,7 @@ def _begin_with_silence(facts: _Facts) -> Outage:
         latest_ns,
         certainty=Certainty.PROBABLE if was_writing else Certainty.SUSPECTED,
         is_begin_seen=facts.history.since_ns < silent_ns,
+        was_busy_before=was_busy,
     )
 
 
@@ -337,7 +334,12 @@ def _has_late_write(outage: Outage, facts: _Facts) -> bool:
 def _beginning_after(outage: Outage, rise: Rise) -> Outage:
     """Return an outage of which only the time after this write is certain."""
     until_ns = max(outage.lasted_until_ns, rise.at_ns)
-    return replace(outage, began_ns=TimeBounds(outage.began_ns.earliest, rise.at_ns), lasted_until_ns=until_ns)
+    return replace(
+        outage,
+        began_ns=TimeBounds(outage.began_ns.earliest, rise.at_ns),
+        lasted_until_ns=until_ns,
+        was_busy_before=True,
+    )
 
 
 # --- How certain it is ------------------------------------------------------------------------------------------------
@@ -398,7 +400,7 @@ def _first_write_after(outage: Outage, facts: _Facts) -> Rise | None:
 
 def _end_with_write(outage: Outage, rise: Rise, facts: _Facts) -> Outage:
     """Return an outage that this write has ended. In a busy cluster, it lasted for as long as no write was seen."""
-    if not facts.was_busy_before(outage):
+    if not outage.was_busy_before:
         is_found_late = facts.now_ns - rise.at_ns > facts.period_ns
         return replace(outage, ended_ns=rise.at_ns if is_found_late else facts.now_ns)
     if has_missed_writes(facts.history, outage.began_ns.latest):
@@ -439,7 +441,7 @@ def _shows_pause_of_all(rise: Rise, facts: _Facts) -> bool:
 def _has_leader_again(outage: Outage, facts: _Facts) -> bool:
     """Return whether an election is over, although no write shows that. A busy cluster should show one soon."""
     is_elected = _has_working_leader(outage, facts) or _has_new_term_committed(outage, facts)
-    return _is_followed_for_long(outage, facts) or (is_elected and not facts.was_busy_before(outage))
+    return _is_followed_for_long(outage, facts) or (is_elected and not outage.was_busy_before)
 
 
 def _has_working_leader(outage: Outage, facts: _Facts) -> bool:

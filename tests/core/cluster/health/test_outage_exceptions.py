@@ -1,15 +1,18 @@
 """The exceptions of `outages.py` that no recording needs. Each keeps an outage from claiming too much or too little."""
 
+import re
 from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, restore, store
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.outages import update_outages
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, MemberChange
+from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause
@@ -126,3 +129,47 @@ def test_added_members_were_not_down_before_their_processes_began() -> None:
         cluster.report_uptime(node, 5)
     state = replace(cluster.state, changes=tuple(MemberChange("added", node, at(5), at(5)) for node in THREE[1:]))
     assert not update_outages(Evidence(state), Leadership(), WriteVerdict(), is_elected=False)
+
+
+def without_quorum(writes: int) -> Plain:
+    cluster = running_for_a_day(writes=writes)
+    cluster.fail(THREE[1:])
+    cluster.run(20)
+    return cluster
+
+
+@pytest.mark.parametrize("delay_ns", [0, 1])
+def test_outage_of_a_busy_cluster_lasts_until_its_next_write_whatever_its_exact_start(delay_ns: int) -> None:
+    state = without_quorum(writes=50).state
+    (outage,) = state.outages
+    outage = replace(outage, began_ns=TimeBounds(outage.began_ns.earliest, outage.began_ns.latest + delay_ns))
+    last_write = state.writes.rises[-1]
+    next_write = replace(last_write, after_ns=at(55), at_ns=at(60), progress=last_write.progress + 1)
+    writes = replace(state.writes, rises=(*state.writes.rises, next_write))
+    state = replace(state, now_ns=at(60), outages=(outage,), writes=writes)
+
+    (outage,) = update_outages(Evidence(state), Leadership(), WriteVerdict(), is_elected=False)
+
+    assert outage.lasted_until_ns == at(55)
+
+
+@pytest.mark.parametrize(("writes", "was_busy"), [(0, False), (50, True)])
+def test_checkpoint_of_an_earlier_version_shows_whether_the_cluster_was_busy(writes: int, was_busy: bool) -> None:
+    text = decompress(store(without_quorum(writes).state), MAX_STATE_BYTES)
+    earlier_text = re.sub(rb',"was_busy_before":\w+', b"", text)
+
+    (outage,) = restore(compress(earlier_text, 1)).outages
+
+    assert outage.was_busy_before is was_busy
+
+
+@pytest.mark.parametrize(("writes", "certainty"), [((1, 1), Certainty.SUSPECTED), ((1, 1, 1), Certainty.PROBABLE)])
+def test_silence_is_a_probable_outage_only_after_regular_writes(writes: tuple[int, ...], certainty: Certainty) -> None:
+    cluster = Plain(writes=0)
+    cluster.write(*writes)
+    cluster.fail(THREE[1:])
+    cluster.run(20)
+
+    (outage,) = cluster.state.outages
+    assert outage.was_busy_before is False
+    assert outage.certainty is certainty
