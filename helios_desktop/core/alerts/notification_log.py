@@ -5,7 +5,7 @@ Like Alertmanager's notification log, it only moves forward. So the logs of seve
 
 from collections.abc import Collection, Iterable, Mapping
 from itertools import count
-from typing import Annotated, Final
+from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
@@ -24,9 +24,16 @@ KEPT_ENTRIES: Final = 20
 REPEAT_NS: Final = 3_600 * NS
 """How often an alert about the monitor itself is repeated. While it lasts, silence does not mean that all is well."""
 
-Stage = tuple[bool, Severity, int]
-"""How far an alert has come: whether it is resolved, its severity, and how often it was repeated."""
-_NOTHING: Final[Stage] = (False, Severity.INFO, -1)
+
+class Stage(NamedTuple):
+    """How far an alert has come. A later stage compares as greater."""
+
+    is_resolved: bool
+    severity: Severity
+    repeat: int
+
+
+_NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
 """The limit of the counters in the log, which other recorders can write to.
 
@@ -112,7 +119,7 @@ NotificationLog = Annotated[dict[str, SentAlert], Meta(max_length=MAX_ENTRIES)]
 
 
 def _stage(notification: Notification) -> Stage:
-    return notification.until_ns is not None, notification.severity, notification.repeat
+    return Stage(notification.until_ns is not None, notification.severity, notification.repeat)
 
 
 def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:

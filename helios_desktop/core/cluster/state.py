@@ -9,7 +9,7 @@ All `*_ns` are nanoseconds; times are those of this machine's clock, since the U
 from collections.abc import Iterable, Mapping
 from enum import StrEnum, auto
 from types import MappingProxyType
-from typing import Annotated, Final
+from typing import Annotated, Final, NamedTuple
 
 from msgspec import Struct, field
 
@@ -442,8 +442,12 @@ class RoleSpan(Struct, frozen=True, gc=False):
     reachability: Reachability = Reachability.UNKNOWN
 
 
-PendingKey = tuple[str, str, str | int]
-"""Event type, node, and the new role, change or index."""
+class PendingKey(NamedTuple):
+    """What identifies a change. Its `detail` is the new role, the change of a peer, or the index of a snapshot."""
+
+    event_type: str
+    node: str
+    detail: str | int
 
 
 class PendingEvent(Struct, frozen=True, gc=False):

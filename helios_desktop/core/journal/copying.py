@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from itertools import chain, islice, pairwise
 from typing import Final
 
-from msgspec.structs import astuple, replace
+from msgspec.structs import replace
 
 from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, ChunkHeader, inflate, numbered
 from helios_desktop.core.journal.events import insert_events
@@ -283,7 +283,7 @@ def _copy_rows(
 
     events = reader.notable_events("id >= ? AND id < ?", time_slice.first_event, time_slice.end_event)
     new_events = (replace(event, id=event.id + part.event_shift, seq=event.seq + part.seq_shift) for event in events)
-    while rows := [astuple(event) for event in islice(new_events, _EVENTS_PER_STEP)]:
+    while rows := list(islice(new_events, _EVENTS_PER_STEP)):
         insert_events(connection, rows)
         step(0)
 

@@ -6,7 +6,7 @@ from typing import Final, Self
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
@@ -20,8 +20,6 @@ from helios_protocol.timestamps import EpochNs
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
 """The length up to which a message is copied into each event that follows from it. Its chunk has all of it."""
 EVENT_COLUMNS: Final = "id, at_ns, seq, type, node, observer, is_derived, summary, raw, details"
-EventRow = tuple[int, int, int, str, str, str, int, str, str, str]
-"""A row of `event` with these columns."""
 _ROWS_PER_INSERT: Final = 500
 
 
@@ -50,7 +48,7 @@ _decode: Final = msgspec.json.Decoder(_Details).decode
 
 
 class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
-    """An event as it was read from a journal. Decode it with `event`.
+    """An event as a journal stores it. Decode it with `event`.
 
     Attributes:
         id: The event's number.
@@ -167,8 +165,8 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
             )
 
 
-def event_columns(number: int, seq: int, event: Event) -> EventRow:
-    """Return the values of `EVENT_COLUMNS` for `insert_events`.
+def event_columns(number: int, seq: int, event: Event) -> StoredEvent:
+    """Return the row of an event, for `insert_events`.
 
     Args:
         number: The number of the event.
@@ -185,14 +183,25 @@ def event_columns(number: int, seq: int, event: Event) -> EventRow:
         )
         fact = store_fact(event.body)
         details = _Details(details.observation, fact, event.timestamp, evidence, event.after_ns, event.is_pushed)
-    listed = number, event.at_ns, seq, event.type, event.node, event.observer, event.is_derived, summary(event)
-    return *listed, raw, _encode(details).decode()
+
+    return StoredEvent(
+        id=number,
+        at_ns=event.at_ns,
+        seq=seq,
+        type=event.type,
+        node=event.node,
+        observer=event.observer,
+        is_derived=event.is_derived,
+        summary=summary(event),
+        raw=raw,
+        details=_encode(details).decode(),
+    )
 
 
-def insert_events(connection: sqlite3.Connection, rows: Sequence[EventRow]) -> None:
+def insert_events(connection: sqlite3.Connection, rows: Sequence[StoredEvent]) -> None:
     """Insert rows from `event_columns` into the table `event`. The caller commits."""
     # Many per statement: after each one, the thread waits for the interpreter lock, and FTS5 writes its index.
     for at in range(0, len(rows), _ROWS_PER_INSERT):
         some = rows[at : at + _ROWS_PER_INSERT]
         places = ", ".join(["(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"] * len(some))
-        connection.execute(f"INSERT INTO event VALUES {places}", [value for row in some for value in row])  # noqa: S608 - only placeholders
+        connection.execute(f"INSERT INTO event VALUES {places}", [value for row in some for value in astuple(row)])  # noqa: S608 - only placeholders

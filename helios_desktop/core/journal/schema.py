@@ -16,7 +16,7 @@ the earlier ones from 4 on: `tests/compatibility` opens a recording of each rele
 import sqlite3
 from contextlib import closing
 from functools import cache
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.core.journal.errors import (
     AlteredSchemaError,
@@ -147,8 +147,15 @@ _STATISTICS: Final = frozenset(
 """Tables that SQLite adds to a file if someone runs ANALYZE."""
 
 _SCHEMA: Final = "SELECT type, name, tbl_name, sql FROM sqlite_schema"
-_Entry = tuple[str, str, str, str | None]
-"""Type, name, table and SQL of a row of `sqlite_schema`."""
+
+
+class _Entry(NamedTuple):
+    """A row of `sqlite_schema`."""
+
+    type: str
+    name: str
+    table: str
+    sql: str | None
 
 
 @cache
@@ -200,4 +207,4 @@ def _entries() -> frozenset[_Entry]:
     """Return the rows of `sqlite_schema` in a new file."""
     with closing(sqlite3.connect(":memory:")) as connection:
         create(connection)
-        return frozenset(connection.execute(_SCHEMA))
+        return frozenset(map(_Entry._make, connection.execute(_SCHEMA)))

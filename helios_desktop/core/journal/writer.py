@@ -18,7 +18,7 @@ from helios_desktop.core.journal.chunk import (
     decode_lines,
     line_of,
 )
-from helios_desktop.core.journal.events import EventRow, event_columns, insert_events, is_periodic
+from helios_desktop.core.journal.events import StoredEvent, event_columns, insert_events, is_periodic
 from helios_desktop.core.journal.notes import PutNote, RemoveNote
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event import Event, RecordedObservation
@@ -232,7 +232,7 @@ class Writer:
     # Observations and their events
 
     def _write_observations(self, recorded: Sequence[RecordedObservation]) -> None:
-        rows: list[EventRow] = []
+        rows: list[StoredEvent] = []
         completed: list[tuple[int, int | None, Event]] = []
         chunks: list[ChunkBuilder] = []
         for observation in recorded:

@@ -140,10 +140,10 @@ def _continue_series(projection: ClusterProjection, earlier: bytes, following: C
 
 
 def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_progress: OnProgress) -> None:
-    for count, (_seq, observation, stored) in enumerate(steps):
+    for count, step in enumerate(steps):
         if count % _BATCH == 0:
             on_progress(0)
-        projection.apply(observation, stored)
+        projection.apply(step.observation, step.events)
 
 
 class RunWriter:

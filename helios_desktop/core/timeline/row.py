@@ -4,7 +4,7 @@ import math
 import struct
 from collections.abc import Callable, Iterator
 from enum import StrEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -61,8 +61,13 @@ _INFERRED_STEPS: Final = INCIDENT_TYPES.union(
     {"state_change", "term_change", "leader_lost", "node_unreachable", "node_reachable", "status_resumed"}
 )
 
-Position = tuple[int, int, str]
-"""Orders rows: by time, then as they were reported."""
+
+class Position(NamedTuple):
+    """The sort key of a row. Rows are ordered by time, then as they were reported."""
+
+    at_ns: EpochNs
+    event: int
+    key: str
 
 
 class Row(Struct, frozen=True, kw_only=True):
@@ -153,7 +158,7 @@ class Row(Struct, frozen=True, kw_only=True):
     @property
     def position(self) -> Position:
         """The sort key and paging cursor: time, event number (-1 without an event) and key."""
-        return self.at_ns, -1 if self.event is None else self.event, self.key
+        return Position(self.at_ns, -1 if self.event is None else self.event, self.key)
 
     def end_text(self, time_text: Callable[[EpochNs], str]) -> str:
         """Return the cell of a column *End*: `time_text` of `end_ns`, or `unknown`; "" if the row has no end yet."""

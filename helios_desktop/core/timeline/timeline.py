@@ -199,7 +199,7 @@ class Timeline:
             self._had_live_run = has_live_run
 
         if is_thinned and self._periodic is not None:
-            remaining_numbers = {head[1] for head in event_heads(reader, 0, end)}
+            remaining_numbers = {head.number for head in event_heads(reader, 0, end)}
             remaining_numbers.update(self._index.kept.numbers())
             self._index.keep(remaining_numbers.__contains__, end)
             self._context.keep(lambda number: number >= end or number in remaining_numbers)
@@ -264,7 +264,7 @@ class Timeline:
             at_ns: The time. A row at exactly this time is on the older side.
             limit: The maximum number of rows per side.
         """
-        position = at_ns + 1, -2, ""  # before all rows of that time, whose numbers begin at -1
+        position = Position(at_ns + 1, -2, "")  # before all rows of that time, whose numbers begin at -1
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
     def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
@@ -346,9 +346,9 @@ class Timeline:
         part = query.filter
         if edge is not None and is_backwards:
             until_ns = LAST if part.until_ns is None else part.until_ns
-            part = replace(part, until_ns=min(edge[0] + 1, until_ns))
+            part = replace(part, until_ns=min(edge.at_ns + 1, until_ns))
         elif edge is not None:
-            part = replace(part, since_ns=max(edge[0], part.since_ns or -LAST))
+            part = replace(part, since_ns=max(edge.at_ns, part.since_ns or -LAST))
 
         rows: Iterator[Row]
         if like is None:

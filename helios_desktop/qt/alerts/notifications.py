@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Final, Literal, Protocol
+from typing import Any, Final, Literal, NamedTuple, Protocol
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -23,7 +23,14 @@ _MAX_TEXT_LENGTH: Final = 400
 """The text is cut to this many characters, because parts of it can come from a server."""
 _SOUNDS: Final = {Health.CRITICAL: "dialog-error", Health.DEGRADED: "dialog-warning"}
 """Names from the freedesktop sound naming specification."""
-_Key = tuple[OpenCluster, AlertKind, str]
+
+
+class _Key(NamedTuple):
+    """What identifies the notification of an alert."""
+
+    cluster: OpenCluster
+    kind: AlertKind
+    subject: str
 
 
 class Notice(Struct, frozen=True):
@@ -174,7 +181,7 @@ class DesktopNotifications:
             await self._service.close()
 
     def _notify(self, shown: ClusterAlert) -> None:
-        key = (shown.opened, *shown.alert.key)
+        key = _Key(shown.opened, *shown.alert.key)
         self._shown[key] = shown
         now = self._settings.current
         style = TimeStyle(now.window.times)
@@ -184,7 +191,7 @@ class DesktopNotifications:
 
     def _withdraw_all(self, opened: OpenCluster) -> None:
         """Close the notifications of a cluster that was closed."""
-        for key in [key for key in self._shown if key[0] is opened]:
+        for key in [key for key in self._shown if key.cluster is opened]:
             del self._shown[key]
             if self._service is not None:
                 self._tasks.start(self._close_notification(self._service, key))

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from enum import StrEnum
-from typing import Final
+from typing import Final, NamedTuple
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 
@@ -31,8 +31,14 @@ DESCRIPTIONS: Final = {
     "helios_member_role": "1 for the current role of the member",
     "helios_member_reachability": "1 for the current reachability of the member, according to its peers",
 }
-_Sample = tuple[str, dict[str, str], int | None]
-"""Name, labels besides `cluster`, and value; None is unknown."""
+
+
+class _Sample(NamedTuple):
+    """A value of a gauge, with its labels besides `cluster`. The value is None if it is unknown."""
+
+    name: str
+    labels: dict[str, str]
+    value: int | None
 
 
 def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
@@ -52,26 +58,26 @@ def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric
 
 
 def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
-    yield "helios_cluster_watched", {}, readiness.is_watched
-    yield "helios_cluster_alerting", {}, readiness.is_alerting
+    yield _Sample("helios_cluster_watched", {}, readiness.is_watched)
+    yield _Sample("helios_cluster_alerting", {}, readiness.is_alerting)
     for check, problem in readiness.checks.items():
-        yield f"helios_gateway_{check}", {}, not problem
+        yield _Sample(f"helios_gateway_{check}", {}, not problem)
     for channel, count in readiness.due.items():
-        yield "helios_gateway_due_notifications", {"channel": channel}, count
+        yield _Sample("helios_gateway_due_notifications", {"channel": channel}, count)
     if not readiness.checks or Check.OBSERVING in readiness.problems:
         return
 
     health = readiness.health
-    yield "helios_gateway_poll_slowdown", {}, readiness.slowdown
+    yield _Sample("helios_gateway_poll_slowdown", {}, readiness.slowdown)
     yield from _state_set("helios_cluster_health", health.level)
     yield from _state_set("helios_cluster_writes", health.writes)
-    yield "helios_cluster_has_leader", {}, health.has_leader
-    yield "helios_cluster_term", {}, health.term
-    yield "helios_cluster_failure_tolerance", {}, health.tolerance
+    yield _Sample("helios_cluster_has_leader", {}, health.has_leader)
+    yield _Sample("helios_cluster_term", {}, health.term)
+    yield _Sample("helios_cluster_failure_tolerance", {}, health.tolerance)
 
     lasting = Counter(labels for incident in readiness.incidents for labels in _lasting_causes(incident).items())
     for (cause, severity), count in lasting.items():
-        yield "helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count
+        yield _Sample("helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count)
 
     for member in health.members.values():
         yield from _state_set("helios_member_role", member.role, member=member.id)
@@ -94,4 +100,4 @@ def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
     """Yield one series per state, with 1 for the current one; none if that is unknown."""
     for state in type(present):
         if "unknown" not in (state, present):
-            yield name, {**labels, "state": state.value}, state is present
+            yield _Sample(name, {**labels, "state": state.value}, state is present)

@@ -15,7 +15,7 @@ from helios_desktop.core.model.event_budget import MAX_BYTES
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.timeline.filter_text import parse_filter
-from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
+from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from tests.support.fold_driver import NS, START_S, three_live
 from tests.support.incidents import incident_of
@@ -53,8 +53,8 @@ def test_pages_and_counts_have_what_the_filter_selects_wherever_the_events_are(t
             rows = [row for row in every if FILTERS[text](row) and since_ns <= row.at_ns < until_ns]
             assert timeline.counts(query.filter) == Counter(row.kind for row in rows)
             for page, expected in (
-                (timeline.oldest(query, 99, (0, 0, "")), rows),
-                (timeline.newest(query, 99, (2 * until_ns, 0, "")), rows[::-1]),
+                (timeline.oldest(query, 99, Position(0, 0, "")), rows),
+                (timeline.newest(query, 99, Position(2 * until_ns, 0, "")), rows[::-1]),
                 (timeline.oldest(query, 2, rows[1].position), rows[2:4]),
                 (timeline.newest(query, 2, rows[2].position), rows[1::-1]),
             ):

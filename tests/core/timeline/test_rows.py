@@ -6,6 +6,7 @@ from datetime import UTC
 from pathlib import Path
 
 import pytest
+from msgspec.structs import astuple
 
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.journal.appender import add_note
@@ -109,7 +110,7 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
     for observation in observations:
         driver.see(observation)
     for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
-        stored = set(tokens(" ".join(map(str, stored_row(0, 0, event)[3:9]))))
+        stored = set(tokens(" ".join(map(str, astuple(stored_row(0, 0, event))[3:9]))))
         assert all(event.type in types_worded_with([word]) for word in set(tokens(event_row(0, event).text)) - stored)
 
 

@@ -103,13 +103,13 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 
     status = after.report.status.value
     completions: list[tuple[PendingEvent, Fact]] = []
-    push = state.pending_events.get(("state_change", after.node, status.role))
+    push = state.pending_events.get(PendingKey("state_change", after.node, status.role))
     if push and push.missing == "term" and isinstance(push.event.body, StateChange) and status.term:
         completions.append((push, replace(push.event.body, term=status.term)))
 
     peers = () if after.report.members is None else after.report.members.value
     for peer in peers:
-        push = state.pending_events.get(("peer_change", peer.id, "added"))
+        push = state.pending_events.get(PendingKey("peer_change", peer.id, "added"))
         if push and push.missing == "address" and isinstance(push.event.body, PeerChange) and peer.address:
             completions.append((push, replace(push.event.body, peer_address=peer.address)))
 
@@ -165,12 +165,12 @@ def _key(event: Event) -> PendingKey | None:
     """Return what identifies the change; None for an event that only one kind of message reports."""
     body = event.body
     if type(body) is StateChange:
-        return "state_change", event.node, role_of(body.new_state)
+        return PendingKey("state_change", event.node, role_of(body.new_state))
     if type(body) is PeerChange:
-        return "peer_change", body.peer_id, body.event_type.lower()
+        return PendingKey("peer_change", body.peer_id, body.event_type.lower())
     if type(body) is Snapshot:
-        return None if body.index is None else ("snapshot", event.node, body.index)
-    return ("custom_metrics", event.node, "") if type(body) is CustomMetrics else None
+        return None if body.index is None else PendingKey("snapshot", event.node, body.index)
+    return PendingKey("custom_metrics", event.node, "") if type(body) is CustomMetrics else None
 
 
 def _is_same_change(earlier: Event, event: Event) -> bool:

@@ -6,14 +6,12 @@ from collections import defaultdict
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass, field, replace
-from typing import Final, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
 
 T = TypeVar("T")
-_Key = tuple[str, str, str]
-"""A username, a password, and where: a gateway, a cluster, or "" for everywhere."""
 
 OPAQUE_TOKEN_LIFE_S: Final = 900
 """Lifetime of a token that does not contain one: the Go gateway always uses 15 minutes."""
@@ -22,6 +20,14 @@ _BEFORE_TOKEN: Final = re.compile(
 )
 _TURN_S: Final = 3.0
 """How long a login holds up the next one. Its gateway may be unreachable."""
+
+
+class _Key(NamedTuple):
+    """An account, and its `scope`: a gateway, a cluster, or "" for everywhere."""
+
+    username: str
+    password: str
+    scope: str
 
 
 @dataclass(frozen=True)
@@ -96,9 +102,9 @@ class RefusedPasswords:
             CallError: The login failed, or the password was refused before.
         """
         account = credentials.username, credentials.password
-        shared = (*account, f"cluster {cluster}")
+        shared = _Key(*account, f"cluster {cluster}")
         async with self._turn(shared, is_renewal=is_renewal):
-            self._check(gateway, ((*account, gateway), shared, (*account, "")))
+            self._check(gateway, (_Key(*account, gateway), shared, _Key(*account, "")))
             try:
                 result = await log_in()
             except CallError as error:
@@ -106,9 +112,9 @@ class RefusedPasswords:
                     # What only a proxy has refused says nothing about the other gateways.
                     is_own = shared in self._accepted or error.failure.diagnosis
                     if is_renewal:
-                        key = (*account, "")
+                        key = _Key(*account, "")
                     elif is_own:
-                        key = (*account, gateway)
+                        key = _Key(*account, gateway)
                     else:
                         key = shared
                     self._refused.setdefault(key, (gateway, error.failure))
@@ -130,7 +136,7 @@ class RefusedPasswords:
     def allow(self, credentials: Credentials) -> bool:
         """Allow this password again. Return whether it had been refused."""
         account = (credentials.username, credentials.password)
-        found = [key for key in self._refused if key[:2] == account]
+        found = [key for key in self._refused if (key.username, key.password) == account]
         for key in found:
             del self._refused[key]
         return bool(found)
@@ -138,7 +144,7 @@ class RefusedPasswords:
     def allow_unconfirmed(self, credentials: Credentials) -> None:
         """Allow this password again where only a proxy has refused it, and not the gateway itself."""
         for key, (_gateway, failure) in list(self._refused.items()):
-            if key[:2] == (credentials.username, credentials.password) and failure.diagnosis:
+            if (key.username, key.password) == (credentials.username, credentials.password) and failure.diagnosis:
                 del self._refused[key]
 
     def _check(self, gateway: str, keys: Iterable[_Key]) -> None:

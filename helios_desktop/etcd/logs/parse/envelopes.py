@@ -92,8 +92,12 @@ class Origin(NamedTuple):
         return self.programs[-1] if self.programs else ""
 
 
-Unwrapped = tuple[Origin, str, str]
-"""The writer, the time of the envelope or "", and the text. A plain tuple is faster to build for each line."""
+class Unwrapped(msgspec.Struct, frozen=True, gc=False):
+    """A line without its envelopes. Its `stamp` is the time of the envelope, or "" if there is none."""
+
+    origin: Origin
+    stamp: str
+    text: str
 
 
 class _Docker(msgspec.Struct, forbid_unknown_fields=True):
@@ -134,7 +138,7 @@ class Unwrapper:
             if not isinstance(item, str):
                 yield from self._unpack(section, "", item, 0)
             elif item.startswith(_BARE):
-                yield section, "", item
+                yield Unwrapped(section, "", item)
             elif header and len(cells := csv_row(item, items, delimiter)) == len(header):
                 yield from self._unpack(section, "", dict(zip(header, cells, strict=True)), 0)
             elif lines := self._open(section, "", item, 0):
@@ -147,7 +151,7 @@ class Unwrapper:
                     else:
                         header = []
                         section = _inside(Origin(), scope=item[:500], **heading.groupdict(""))
-                yield section, "", item
+                yield Unwrapped(section, "", item)
 
     def _open(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
         """Return the lines in an envelope; none if the text has no envelope."""
@@ -185,7 +189,7 @@ class Unwrapper:
         except (ValueError, RecursionError):
             if '{\\"level\\":' in text:
                 text = JSON_START  # so that the parser counts a damaged line of etcd
-            return [(origin, stamp, text)]
+            return [Unwrapped(origin, stamp, text)]
 
         is_whole = docker.log.endswith("\n")
         return self._content(origin, docker.time, docker.log.rstrip("\r\n"), depth, is_whole=is_whole)
@@ -194,9 +198,10 @@ class Unwrapper:
         lines = []
         self.is_export = True
         with suppress(RecursionError):
-            for text, time, names in records(value, {}):
-                for line in text.removesuffix("\n").split("\n"):
-                    lines += self._content(_inside(origin, **names), time or stamp, line, depth, is_whole=True)
+            for record in records(value, {}):
+                writer = _inside(origin, **record.names)
+                for line in record.text.removesuffix("\n").split("\n"):
+                    lines += self._content(writer, record.time or stamp, line, depth, is_whole=True)
         return lines
 
     def _content(self, origin: Origin, stamp: str, text: str, depth: int, *, is_whole: bool) -> list[Unwrapped]:
@@ -205,8 +210,8 @@ class Unwrapper:
             self.split[origin] = text
             text = ""
         if text.startswith(_BARE) or depth > _MAX_DEPTH:
-            return [(origin, stamp, text)]
-        return self._open(origin, stamp, text, depth + 1) or [(origin, stamp, text)]
+            return [Unwrapped(origin, stamp, text)]
+        return self._open(origin, stamp, text, depth + 1) or [Unwrapped(origin, stamp, text)]
 
 
 def stamp_s(stamp: str) -> float | None:

@@ -10,6 +10,8 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Any, Final
 
+from msgspec import Struct
+
 MAX_LINE: Final = 256 * 1024
 """A longer line is cut off."""
 NO_END: Final = "\r"
@@ -40,8 +42,13 @@ _DOCUMENT: Final = re.compile(r'\s*+(?:\[\s*+[{"]|\{(?!\s*+"(?:kind|apiVersion)"
 _LABEL: Final = re.compile(r'\b(\w++)"?[:=] ?"([^"]*)"')
 _BETWEEN: Final = re.compile(r"[^\s,\[\]]")
 
-Record = tuple[str, str, dict[str, str]]
-"""The text, the time or "", and the other `_FIELDS` that it has. A plain tuple is faster to build for each line."""
+
+class Record(Struct, frozen=True, gc=False):
+    """An entry of an export. Its `time` is "" if it has none, and `names` holds its other `_FIELDS`."""
+
+    text: str
+    time: str
+    names: dict[str, str]
 
 
 def split(chunks: Iterable[bytes]) -> Iterator[Any]:
@@ -120,7 +127,7 @@ def records(value: Any, outer: dict[str, Any], depth: int = 0) -> list[Record]:
     if text:
         if time[10:].isdigit():  # milliseconds or a finer unit since the epoch
             time = f"{time[:10]}.{time[10:]}"
-        return [(_without_colours(text).replace("\r", ""), time, names)]
+        return [Record(_without_colours(text).replace("\r", ""), time, names)]
     if depth >= _MAX_DEPTH:
         return []
 
@@ -128,7 +135,7 @@ def records(value: Any, outer: dict[str, Any], depth: int = 0) -> list[Record]:
     inner_records = [record for item in items for record in records(item, names, depth + 1)]
     if "data.resultType" in fields:
         # Loki has a stream for each set of labels, and the level can be one of them.
-        inner_records.sort(key=lambda record: record[1])
+        inner_records.sort(key=lambda record: record.time)
     return inner_records
 
 

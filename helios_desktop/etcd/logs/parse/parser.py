@@ -152,8 +152,7 @@ def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogF
 def _take(lines: Iterator[Unwrapped], size: int) -> Iterator[Unwrapped]:
     """Yield the next lines, until they need about `size` bytes of memory."""
     while size > 0 and (line := next(lines, None)):
-        _origin, _stamp, text = line
-        size -= len(text) + 200
+        size -= len(line.text) + 200
         yield line
 
 
@@ -165,8 +164,8 @@ def _reversed_in_parts(lines: Iterator[Unwrapped]) -> Iterator[Unwrapped]:
 
 
 def _is_newest_first(lines: list[Unwrapped]) -> bool:
-    by_writer = sorted(lines, key=lambda line: line[0])
-    matches = (_WRITTEN.search(text[:80] + stamp) for _origin, stamp, text in by_writer)
+    by_writer = sorted(lines, key=lambda line: line.origin)
+    matches = (_WRITTEN.search(line.text[:80] + line.stamp) for line in by_writer)
     times = [match[0] for match in matches if match]
     steps_back = sum(first > second for first, second in pairwise(times))
     steps_forward = sum(first < second for first, second in pairwise(times))
@@ -197,12 +196,13 @@ class _Parser:
             lines = _reversed_in_parts(lines)
             remarks.add(_REVERSED)
 
-        for number, (origin, stamp, text) in enumerate(lines, 1):
+        for number, line in enumerate(lines, 1):
             self._number = number
-            if text.startswith(JSON_START):
-                self._read_json(self._writers.get(origin) or self._writer(origin), stamp, text.rstrip())
+            if line.text.startswith(JSON_START):
+                writer = self._writers.get(line.origin) or self._writer(line.origin)
+                self._read_json(writer, line.stamp, line.text.rstrip())
             else:
-                self._read_text(origin, stamp, text)
+                self._read_text(line.origin, line.stamp, line.text)
 
         for writer in self._writers.values():
             self._add_undated(writer)
@@ -262,7 +262,7 @@ class _Parser:
         if is_all_damaged and not remarks:
             remarks = {_ALL_DAMAGED}
 
-        programs = _programs(origin for origin, _, _ in sample) or "an unknown program"
+        programs = _programs(line.origin for line in sample) or "an unknown program"
         content = _EXPORT if is_export else f"text from {programs}, but no line that begins like one of etcd"
         return LogFile.without_log(self._name, remark=" ".join(sorted(remarks)), found=content)
 

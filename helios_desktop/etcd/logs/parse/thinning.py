@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.etcd.logs.parse.line import LogLine
@@ -14,8 +15,14 @@ from helios_desktop.etcd.logs.parse.messages import CAMPAIGN, ROLE, LineKind, ki
 from helios_protocol.timestamps import NS
 
 _OTHER: Final = LineKind()
-_Ranked = tuple[object, float, LogLine]
-"""What similar lines have in common, how bad this line is, and the line."""
+
+
+class _Ranked(Struct, frozen=True, gc=False):
+    """A line, and how bad it is. Similar lines have the same `subject`."""
+
+    subject: object
+    badness: float
+    line: LogLine
 
 
 def fair_share(sizes: Iterable[int], limit: int) -> int:
@@ -48,7 +55,7 @@ def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[Lo
         for kind, ranked in kinds.items():
             share = flood_share if kind.rank else event_share
             if len(ranked) <= share:
-                kept += (line for _, _, line in ranked)
+                kept += (item.line for item in ranked)
             else:
                 windows[kind], groups = _grouped(ranked, share)
                 kept += map(_merged, groups)
@@ -65,10 +72,10 @@ def _by_kind(lines: Sequence[LogLine]) -> dict[LineKind, list[_Ranked]]:
             roles += 1
         if kind is CAMPAIGN:
             # Campaigns are only merged if the member did not follow or lead between them.
-            kinds[kind].append(((roles, line.msg.rpartition(" ")[0]), 0, line))
+            kinds[kind].append(_Ranked((roles, line.msg.rpartition(" ")[0]), 0, line))
         else:
-            same, badness = kind.rank({**line.fields, "msg": line.msg}) if kind.rank else (_subject(line), 0)
-            kinds[kind].append((same, badness, line))
+            subject, badness = kind.rank({**line.fields, "msg": line.msg}) if kind.rank else (_subject(line), 0)
+            kinds[kind].append(_Ranked(subject, badness, line))
     return kinds
 
 
@@ -78,25 +85,26 @@ def _subject(line: LogLine) -> object:
 
 def _grouped(ranked: list[_Ranked], limit: int) -> tuple[int, Iterable[list[_Ranked]]]:
     """Return the shortest window in seconds that leaves at most `limit` groups of similar lines, and the groups."""
-    if len({same for same, _, _ in ranked}) > limit // 2:
-        ranked = [(None, badness, line) for _, badness, line in ranked]
+    if len({item.subject for item in ranked}) > limit // 2:
+        ranked = [replace(item, subject=None) for item in ranked]
     window = 1
-    slots = {(same, line.at_ns // NS) for same, _, line in ranked}
+    slots = {(item.subject, item.line.at_ns // NS) for item in ranked}
     while len(slots) > limit:
         window *= 2
-        slots = {(same, slot // 2) for same, slot in slots}
+        slots = {(subject, slot // 2) for subject, slot in slots}
     groups: dict[object, list[_Ranked]] = defaultdict(list)
     for item in ranked:
-        groups[item[0], item[2].at_ns // NS // window].append(item)
+        groups[item.subject, item.line.at_ns // NS // window].append(item)
     return window, groups.values()
 
 
 def _merged(group: list[_Ranked]) -> LogLine:
     if len(group) == 1:
-        return group[0][2]
-    lines = [line for _, _, line in group]
+        return group[0].line
+    lines = [item.line for item in group]
     span_ns = min(line.first_ns for line in lines), max(line.last_ns for line in lines)
-    return replace(max(group, key=lambda item: item[1])[2], count=sum(line.count for line in lines), span_ns=span_ns)
+    worst = max(group, key=lambda item: item.badness)
+    return replace(worst.line, count=sum(line.count for line in lines), span_ns=span_ns)
 
 
 def joined_ranges(ranges: Iterable[tuple[int, int]], limit: int) -> list[tuple[int, int]]:
