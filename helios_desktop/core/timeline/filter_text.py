@@ -195,12 +195,12 @@ def _parse_severity(name: str) -> Severity:
     return _SEVERITIES[_parse_name("severity", name, _SEVERITIES)]
 
 
-def _parse_name(key: str, prefix: str, known: Collection[str]) -> str:
-    """Return the first of the `known` values of a key that begins with `prefix`."""
-    for name in known:
+def _parse_name(key: str, prefix: str, names: Collection[str]) -> str:
+    """Return the first of `names`, the values of a key, that begins with `prefix`."""
+    for name in names:
         if name.startswith(prefix.lower()):
             return name
-    raise FilterTextError(f"Unknown {key} “{prefix}”. Known: {', '.join(known)}.")
+    raise FilterTextError(f"Unknown {key} “{prefix}”. Known: {', '.join(names)}.")
 
 
 def _parse_time(key: str, text: str) -> int:

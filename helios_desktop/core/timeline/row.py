@@ -170,17 +170,17 @@ class Row(Struct, frozen=True, kw_only=True):
         """Return whether a time is within the row's duration."""
         return self.at_ns <= at_ns and (self.is_lasting or at_ns <= self.until_ns)
 
-    def overlaps(self, chosen: EventFilter) -> bool:
+    def overlaps(self, event_filter: EventFilter) -> bool:
         """Return whether any part of the row's time is in the time range of the filter."""
-        return chosen.overlaps(self.at_ns, math.inf if self.is_lasting else self.until_ns)
+        return event_filter.overlaps(self.at_ns, math.inf if self.is_lasting else self.until_ns)
 
-    def matches(self, chosen: EventFilter, matcher: TextMatcher, event: Event | None) -> bool:
+    def matches(self, event_filter: EventFilter, matcher: TextMatcher, event: Event | None) -> bool:
         """Return whether a filter selects the row, ignoring the time range.
 
         A row with neither nodes nor an event concerns every node.
 
         Args:
-            chosen: The filter.
+            event_filter: The filter.
             matcher: The `TextMatcher` of that filter.
             event: The row's event, whose summary and raw message are searched too; None to search only the row.
 
@@ -189,14 +189,14 @@ class Row(Struct, frozen=True, kw_only=True):
         """
         nodes = self.nodes or ("",)
         if self.event is None:
-            is_named = any(_has_node(chosen, node) for node in nodes)
+            is_named = any(_has_node(event_filter, node) for node in nodes)
         else:
-            is_named = any(chosen.matches_names(node, self.observer) for node in nodes)
-        if not is_named or self.type in chosen.hidden_types:
+            is_named = any(event_filter.matches_names(node, self.observer) for node in nodes)
+        if not is_named or self.type in event_filter.hidden_types:
             return False
-        if chosen.types is not None and self.type not in chosen.types:
+        if event_filter.types is not None and self.type not in event_filter.types:
             return False
-        if chosen.severities is not None and self.severity not in chosen.severities:
+        if event_filter.severities is not None and self.severity not in event_filter.severities:
             return False
 
         if matcher.is_empty:
@@ -211,10 +211,10 @@ class Row(Struct, frozen=True, kw_only=True):
         return matcher.matches(columns, "" if event is None else event.observation.text)
 
 
-def _has_node(chosen: EventFilter, node: str) -> bool:
+def _has_node(event_filter: EventFilter, node: str) -> bool:
     if not node:
         return True
-    return (chosen.nodes is None or node in chosen.nodes) and node not in chosen.hidden_nodes
+    return (event_filter.nodes is None or node in event_filter.nodes) and node not in event_filter.hidden_nodes
 
 
 class Query(Struct, frozen=True):

@@ -287,20 +287,22 @@ class Timeline:
         day = date_text(edge.at_ns, zone)
         return [row for rows in streams for row in takewhile(lambda row: date_text(row.at_ns, zone) == day, rows)]
 
-    def counts(self, chosen: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
-        """Return, for each of `kinds`, how many rows match the filter `chosen`.
+    def counts(self, event_filter: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
+        """Return, for each of `kinds`, how many rows match the filter.
 
         Periodic messages are not indexed. Counting them over a long range is slow if the filter has a text or nodes.
         """
-        counts = self._index.counts(kinds, chosen) + Counter(row.kind for row in self._other_rows(kinds, chosen))
+        counts = self._index.counts(kinds, event_filter) + Counter(
+            row.kind for row in self._other_rows(kinds, event_filter)
+        )
         if RowKind.PERIODIC in kinds and self._periodic is not None:
-            counts += Counter({RowKind.PERIODIC: self._periodic.count(chosen)})
+            counts += Counter({RowKind.PERIODIC: self._periodic.count(event_filter)})
         return counts
 
-    def count_elections(self, chosen: EventFilter) -> int:
+    def count_elections(self, event_filter: EventFilter) -> int:
         """Return how many elections the filter selects. Each can have several rows."""
-        inferred = sum(row.is_election for row in self._other_rows({RowKind.ELECTIONS}, chosen))
-        return inferred + self._index.count_among(self._context.reported_wins, RowKind.ELECTIONS, chosen)
+        inferred = sum(row.is_election for row in self._other_rows({RowKind.ELECTIONS}, event_filter))
+        return inferred + self._index.count_among(self._context.reported_wins, RowKind.ELECTIONS, event_filter)
 
     def with_events(self, query: Query) -> Iterator[tuple[Row, Event | None]]:
         """Yield (row, its event or None) for each row that the query selects, oldest first.
