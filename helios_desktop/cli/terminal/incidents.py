@@ -17,7 +17,8 @@ from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
 from helios_desktop.core.model.formatting import date_text, minute_text, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.timeline.description import EvidenceLine, describe_incident
+from helios_desktop.core.timeline.description import describe_incident
+from helios_desktop.core.timeline.evidence import EvidenceLine
 from helios_desktop.core.timeline.row import Row
 
 _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.rules.catalog import GRAPHS, rules_for
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Graph, Rule, takes_part
+from helios_desktop.core.cluster.rules.rule import takes_part
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_graphs import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
@@ -86,7 +86,7 @@ def checked_curves(span: RangeNs, source: str) -> list[Curves]:
         span: Start and end of the time range.
         source: The `Source.name` of the recorded source.
     """
-    keys = (key for rule in rules_for(source) for key in _graph_keys(rule))
+    keys = (key for rule in rules_for(source) for key in rule.graph_keys)
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
@@ -336,13 +336,9 @@ def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[
                 checked_labels.add(rule.label)
 
     # Another rule can find the same fault in other data.
-    covered_labels = {rule.label for rule in all_rules if any(key in measured for key in _graph_keys(rule))}
+    covered_labels = {rule.label for rule in all_rules if any(key in measured for key in rule.graph_keys)}
     unchecked_labels = {rule.label for rule in rules} - checked_labels - covered_labels
     return [f"“{label}”" for label in sorted(checked_labels)], [f"“{label}”" for label in sorted(unchecked_labels)]
-
-
-def _graph_keys(rule: Rule) -> list[str]:
-    return [graph.key if isinstance(graph, Graph) else graph for graph in rule.graphs]
 
 
 def _facts_at_ends(sessions: Sequence[RecordedPart]) -> Iterator[Facts]:

@@ -26,6 +26,7 @@ WITHDRAWAL: Final = "An alarm that writes were probably stopped is withdrawn: no
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"
+REPORTED_STOP_CLUE: Final = "stopped:reported"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
 _ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
@@ -414,6 +415,11 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     def is_length_unknown(self) -> bool:
         """Whether the fault can have been shorter than its times say, and also longer."""
         return self.is_past and not self.is_begin_seen
+
+    @property
+    def is_proved_stop(self) -> bool:
+        """Whether the member's process is known to have been down."""
+        return self.cause == "stopped" and not self.is_probable
 
     @property
     def cause_text(self) -> str:

@@ -383,7 +383,7 @@ def _leaves_nobody(row: Row) -> bool:
     """Return whether the row says that no member ran, so that there could be no data."""
     if row.fault is None or row.incident is None or row.incident.votes is None:
         return False
-    return row.fault.cause == "stopped" and not row.fault.is_probable and not row.incident.votes.left
+    return row.fault.is_proved_stop and not row.incident.votes.left
 
 
 def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:

@@ -12,55 +12,28 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
-from helios_desktop.core.cluster.incidents.title import (
-    TOGETHER_NS,
-    Part,
-    duration_of,
-    parts_of,
-)
+from helios_desktop.core.cluster.incidents.title import TOGETHER_NS, Part, duration_of, parts_of
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import HEALTH, Graph, Rule, Step, sentence_words
+from helios_desktop.core.cluster.rules.rule import HEALTH, Rule, Step, sentence_words
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import Zone, age_text, day_text, length_text, time_text
-from helios_desktop.core.model.incident import (
-    ELECTED_CLUE,
-    KEPT_RUNNING_CLUE,
-    LOST_CLUE,
-    NOTICEABLE_S,
-    WITHDRAWAL,
-    Certainty,
-    Clue,
-    Ending,
-    Incident,
-    Outage,
-    nodes_of,
-)
-from helios_desktop.core.model.observation import Kind, Observation, log_line_text
-from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text, plural, with_noun
+from helios_desktop.core.model.formatting import Zone, day_text, length_text, time_text
+from helios_desktop.core.model.incident import ELECTED_CLUE, LOST_CLUE, Ending, Incident, nodes_of
+from helios_desktop.core.model.sentences import as_sentence, capitalized, plural, with_noun
 from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.evidence import EvidenceLine, evidence_of
 from helios_desktop.core.timeline.faults import rows_of_incident
 from helios_desktop.core.timeline.grouping import group_repeats, most_important
+from helios_desktop.core.timeline.impact import Statement, impact_of
 from helios_desktop.core.timeline.row import Row, RowKind
-from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
 MIN_RANGE_NS: Final = 60 * NS
 MAX_MARKS: Final = 30
-MAX_EVIDENCE: Final = 4
+
 
 _COMMITS: Final = "commit_rate"
 _BETWEEN_MEMBERS: Final = ("lag", "latency", "round_trip")
-_GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
-"""As evidence, these rank after the clues of the main cause (0) and those of other causes (1)."""
-_OUTAGE_CLUES: Final = frozenset({"silent_quorum", "no_quorum_seen"})
-
-
-class Statement(NamedTuple):
-    """A text in two parts: `what` is emphasized, and `more` follows it after a space, or is ""."""
-
-    what: str
-    more: str = ""
 
 
 class TimelineMark(NamedTuple):
@@ -76,29 +49,6 @@ class TimelineMark(NamedTuple):
     at_ns: EpochNs
     what: str
     more: str = ""
-
-
-class EvidenceLine(NamedTuple):
-    """One observation that supports the diagnosis of an incident.
-
-    Attributes:
-        what: The time and the first sentence.
-        more: Further sentences, or "".
-        source: Where `message` comes from, such as a log file and line; "" without a message.
-        message: The raw message; None if the evidence is that messages are missing.
-        quote: The beginning of the log line; "" for any other message.
-    """
-
-    what: str
-    more: str = ""
-    source: str = ""
-    message: Observation | None = None
-    quote: str = ""
-
-    @property
-    def citation(self) -> str:
-        """The quoted log line after its file and line number; "" for any other message."""
-        return f"{self.source}: {self.quote}" if self.quote else ""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -196,7 +146,6 @@ def describe_incident(
 
     steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
     quorum_steps = advice.quorum_steps(state) if is_lasting and incident.outage else ()
-    present_impact = _present_impact(incident, state, zone) if is_lasting else None
     row = incident_row(incident, until_ns if is_open else last_ns, is_open=is_open)
 
     return IncidentDescription(
@@ -207,9 +156,9 @@ def describe_incident(
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
         why="" if rule is None else _why(incident, rule, state.noun, is_lasting=is_lasting),
-        impact=present_impact or _impact(incident, length_ns, is_lasting=is_lasting),
+        impact=impact_of(incident, state, zone, length_ns, is_lasting=is_lasting),
         marks=_marks(row, elections, zone),
-        evidence=_evidence(incident, state, zone),
+        evidence=evidence_of(incident, state, zone),
         steps=(*steps[:1], *quorum_steps, *steps[1:]),
         graphs=() if incident.is_logged else _graphs(incident, parts, state),
         is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
@@ -309,10 +258,9 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
     why = _explanation(incident, main_faults, rule, noun)
 
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
-    # A member that was only silent may have voted all along.
     votes = incident.votes
     is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
-    if votes is None or not is_loss or incident.cause == "silent":
+    if votes is None or not is_loss or rule.may_still_vote:
         return why
 
     outage = incident.outage
@@ -323,108 +271,6 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
     if was_close and not (outage or incident.saw_outage or is_lasting):
         return f"{why} One more failure would have stopped writes."
     return why
-
-
-def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
-    """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
-    outage = incident.outage
-    if outage is None or incident.is_logged or outage.may_be_over:
-        return None
-    if outage.ended_ns is not None:
-        return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
-
-    since = f"since {time_text(outage.began_ns.latest, zone)}"
-    if not outage.is_begin_seen:
-        since += " or earlier"
-    who = capitalized(outage.observed_text, *outage.observed)
-    has = "have" if len(outage.observed) > 1 else "has"
-    if outage.certainty is Certainty.LOCAL:
-        return Statement(f"{who} {has} been unable to write {since}.", "It is unknown whether the others can write.")
-
-    votes = state.health.votes
-    quorum = "" if votes is None else f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
-    if outage.is_probable:
-        return Statement(f"Writes have probably been stopped {since}.", f"{who} {has} committed nothing, and {quorum}.")
-    lacks_quorum = votes is not None and votes.left < votes.quorum
-    return Statement(f"Writes have been {outage.verb} {since}.", as_sentence(quorum) if lacks_quorum else "")
-
-
-def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
-    outage = incident.outage
-    phases = []
-    if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
-        slow_since_ns = next((clue.at_ns for clue in incident.clues if clue.cause == "slow_writes"), 0)
-        slow = "slow or failing" if incident.has_failed_writes else "slow"
-        # This is a minimum: slowness counts only once it is proved, and that takes a few seconds.
-        proved_ns = min(incident.slow_s * NS, max(NS, length_ns))
-        phases.append((slow_since_ns, f"{slow} for at least {age_text(proved_ns)}"))
-
-    if outage is not None:
-        if incident.is_logged and outage.is_leaderless:
-            verb = "no leader"
-        elif outage.has_minimum or outage.is_lasting:
-            verb = outage.verb
-        else:
-            verb = "possibly paused"
-        where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
-        phases.append((outage.began_ns.latest, f"{verb}{outage.for_text}{where}"))
-    elif incident.saw_outage:
-        return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
-
-    if phases:
-        what = as_sentence(", then ".join(text for _at_ns, text in sorted(phases)))
-        return Statement(what, "" if outage is None else _outage_note(outage, incident))
-    return _unmeasured_impact(incident, is_lasting=is_lasting)
-
-
-def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
-    """Return what can be said if writes were seen neither to stop nor to be slow."""
-    votes = incident.votes
-    is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
-
-    if incident.withdrawn_outages:
-        return Statement("Unknown.", WITHDRAWAL)
-    if incident.cause == "stopped" and not incident.main.is_probable and votes is not None and not votes.left:
-        return Statement("Stopped while the whole cluster was down.")
-    if incident.is_logged and votes is not None and votes.left < votes.quorum:
-        return Statement("Probably stopped.", "Too few members were left for a quorum.")
-    if incident.is_logged:
-        return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
-    if not incident.wrote:
-        reason = f"No write {'has been' if is_lasting else 'was'} seen during this period."
-        return Statement("Unknown.", reason if is_complete else "")
-    return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
-
-
-def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: bool) -> Statement:
-    if incident.unknown_s >= NOTICEABLE_S:
-        what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
-        return Statement(what, "Otherwise no interruption was seen.")
-    if incident.new_leader or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
-        return Statement("No interruption was seen.", "A short pause during the election could have been missed.")
-    if not incident.is_begin_seen:
-        return Statement("Unknown before it was first seen.", "Writes continued after that.")
-    return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
-
-
-def _outage_note(outage: Outage, incident: Incident) -> str:
-    if outage.is_probable:
-        return "Nothing was committed while a quorum was not responding."
-    if not outage.is_proved:
-        return "It is unknown whether the others could write."
-    if outage.ended_ns is None:
-        return ""
-    if incident.outage_count > 1:
-        return f"That was the longest of {incident.outage_count} interruptions."
-    if incident.is_logged:
-        return "Writes were stopped for at least that long." if outage.is_leaderless else ""
-    if outage.is_refused:
-        return "The graph counts refused writes as commits."
-    if outage.is_unapplied and not outage.is_leaderless:
-        return "The graph counts writes that were committed, but waited to be applied."
-    if not outage.is_leaderless or outage.had_leader:
-        return ""
-    return "The cluster had no leader." if outage.has_minimum else "The reports do not show how long the election took."
 
 
 def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
@@ -444,83 +290,12 @@ def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[T
     return tuple(sorted(marks, key=lambda mark: mark.at_ns))
 
 
-def _relevant_clues(incident: Incident) -> list[Clue]:
-    """Return the clues to show, the most relevant first. Those of other effects are left out: the impact has them."""
-    causes = {fault.cause for fault in incident.faults}
-    symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
-    kinds = {(clue.kind, clue.node) for clue in incident.clues}
-
-    def order(clue: Clue) -> tuple[int, int]:
-        rank_of_cause = 0 if clue.cause == incident.cause else 1
-        return _GENERAL_CLUES.get(clue.kind, rank_of_cause), clue.at_ns
-
-    def is_shown(clue: Clue) -> bool:
-        if clue.kind == ELECTED_CLUE:
-            return True
-        if incident.nodes and clue.node not in ("", *incident.nodes):
-            return False  # about a member that was suspected for a moment
-        if clue.kind in _OUTAGE_CLUES:
-            return clue.message is not None
-        if clue.kind == LOST_CLUE:
-            return ("stopped:reported", clue.node) not in kinds  # both quote the same report
-        if clue.kind == KEPT_RUNNING_CLUE:
-            return len(incident.faults) == 1 and (f"{incident.cause}:note", clue.node) not in kinds
-        # Without a message, a note only repeats the title.
-        is_new = clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
-        return clue.cause in causes | symptoms and is_new
-
-    return sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order)
-
-
-def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
-    """Return the most relevant clues, oldest first. Clues that differ only in their member share a line."""
-    clues_by_text: dict[str, list[Clue]] = {}
-    for clue in _relevant_clues(incident):
-        clues_by_text.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
-
-    candidates: list[tuple[int, EvidenceLine]] = []
-    for first, *others in clues_by_text.values():
-        at_ns = first.at_ns if first.message is None else first.message.received_ns
-        what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
-        if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
-            is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
-            when = "" if is_together else ", at another time"
-            more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()
-
-        source = _source(first.message, state)
-        quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
-        if quote and any(line.source == source for _at_ns, line in candidates):
-            continue  # each log line is quoted only once
-        candidates.append((at_ns, EvidenceLine(what + stop.strip(), more, source, first.message, quote)))
-
-    further_causes = len({fault.cause for fault in incident.faults}) - 1
-    lines: list[EvidenceLine] = []
-    for _at_ns, line in sorted(candidates[: MAX_EVIDENCE + further_causes], key=lambda item: item[0]):
-        is_repeat = any(earlier.more == line.more for earlier in lines)
-        lines.append(line._replace(more="") if is_repeat else line)
-    return tuple(lines)
-
-
-def _source(message: Observation | None, state: ClusterState) -> str:
-    if message is None:
-        return ""
-    if message.kind is Kind.LOG:
-        return message.source
-
-    observer = state.observers.get(message.observer)
-    node = None if observer is None else observer.node
-    path = message.source.rpartition(" ")[2]
-    noun = "connection" if message.kind is Kind.CONNECTION else "message"
-    return f"{path or noun} of {node or message.observer}"
-
-
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
     """Return the graphs that the clues name, or else those of the rules. The last effect is on the commits."""
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):
         clue_keys = {clue.graph for clue in incident.clues if clue.cause == rule.name}
-        rule_keys = [graph.key if isinstance(graph, Graph) else graph for graph in rule.graphs]
-        keys += [key for key in rule_keys if key in clue_keys] or rule_keys
+        keys += [key for key in rule.graph_keys if key in clue_keys] or rule.graph_keys
     if not keys and any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         keys = ["term"]
 

@@ -193,7 +193,7 @@ def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
         since_ns=fault.since_ns,
         label=finding.label,
         is_begin_seen=fault.is_begin_seen,
-        is_stopped=fault.cause == "stopped" and not fault.is_probable,
+        is_stopped=fault.is_proved_stop,
         silence=Silence(fault.since_ns, is_refused=False) if fault.cause == "silent" else None,
     )
 

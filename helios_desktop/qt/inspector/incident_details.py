@@ -20,7 +20,8 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.recordings.state_at import EmptyError, state_at_time
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.core.timeline.description import EvidenceLine, IncidentDescription
+from helios_desktop.core.timeline.description import IncidentDescription
+from helios_desktop.core.timeline.evidence import EvidenceLine
 from helios_desktop.qt.inspector.connectivity_drawing import draw_connectivity
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,

@@ -1,1 +1,1 @@
-"""Incidents: how findings are grouped (`grouping.py`), their texts (`description.py`), and what to do (`advice.py`)."""
+"""Incidents: how findings are grouped (`grouping.py`), their titles (`title.py`), and what to do (`advice.py`)."""

@@ -225,6 +225,9 @@ class Rule:
         is_permanent: The fault cannot be undone. Its incident only expires.
         lingers_ns: For how long the fault is still found after it is over. This time does not count for its duration.
         is_about_network: The links between the members help to understand the fault.
+        may_still_vote: The member may have voted all along, so the explanation does not count the remaining votes.
+        shows_outage: The messages in its clues are evidence of an outage, whatever the cause of the incident is.
+        repeats_title: A clue without a message says no more than the title of the incident, so it is not evidence.
 
     Raises:
         ValueError: `reads` or `advice` is empty.
@@ -258,6 +261,9 @@ class Rule:
     is_permanent: bool = False
     lingers_ns: int = 0
     is_about_network: bool = False
+    may_still_vote: bool = False
+    shows_outage: bool = False
+    repeats_title: bool = False
 
     def __post_init__(self) -> None:
         if not (self.reads and self.advice):
@@ -277,6 +283,11 @@ class Rule:
     def has_duration(self) -> bool:
         """Whether `resolved`, the text template for a fault that is over, contains `{duration}`."""
         return "{duration}" in self.resolved
+
+    @property
+    def graph_keys(self) -> list[str]:
+        """The keys of `graphs`, in the same order."""
+        return [graph.key if isinstance(graph, Graph) else graph for graph in self.graphs]
 
     def is_visible(self, facts: Facts, node: str) -> bool:
         """Return whether the current reports would show this rule's fault, so that no finding means no fault.

@@ -61,4 +61,5 @@ RULE = Rule(
     advice=(Step("If it was not planned, check the log of the old leader before {at}", "for pauses and timeouts."),),
     review=None,
     graphs=("term",),
+    repeats_title=True,
 )

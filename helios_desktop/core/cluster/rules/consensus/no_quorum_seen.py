@@ -55,4 +55,5 @@ RULE = Rule(
     ),
     graphs=("term",),
     is_about_network=True,
+    shows_outage=True,
 )

@@ -75,4 +75,5 @@ RULE = Rule(
     ),
     review=(Step("Check in the logs of the members whether they were running.", command=ON_HOST + "{log}"),),
     graphs=("commit_rate",),
+    shows_outage=True,
 )

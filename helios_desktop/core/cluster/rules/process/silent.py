@@ -66,4 +66,5 @@ RULE = Rule(
         )
     },
     can_see=_responds,
+    may_still_vote=True,
 )

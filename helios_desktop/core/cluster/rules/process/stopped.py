@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.rules.lost_members import (
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, Words, is_back
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import REPORTED_STOP_CLUE, Clue
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 
 _SILENT: Final = frozenset({Cause.NO_RESPONSE, Cause.SILENT, Cause.TIMEOUT})
@@ -42,7 +42,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if observer is None or (member.silence and not observer.capabilities.is_own_process):
             continue  # only its gateway may be down
         if observer.report.stopped is not None:
-            clue = Clue(kind="stopped:reported", message=observer.report.stopped)
+            clue = Clue(kind=REPORTED_STOP_CLUE, message=observer.report.stopped)
             yield loss(member, f"The gateway of {node} reports that it is down.", clue=clue)
         elif is_closed(observer) or _is_retrying(facts, node, observer):
             clue = Clue(kind="stopped", message=observer.connection.changed)

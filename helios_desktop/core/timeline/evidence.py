@@ -1,0 +1,120 @@
+"""Selects and words the observations that support the diagnosis of an incident."""
+
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.incidents.title import TOGETHER_NS
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import Zone, time_text
+from helios_desktop.core.model.incident import (
+    ELECTED_CLUE,
+    KEPT_RUNNING_CLUE,
+    LOST_CLUE,
+    REPORTED_STOP_CLUE,
+    Clue,
+    Incident,
+)
+from helios_desktop.core.model.observation import Kind, Observation, log_line_text
+from helios_desktop.core.model.sentences import members_text
+from helios_protocol.names import sorted_names
+
+MAX_EVIDENCE: Final = 4
+
+_GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
+"""As evidence, these rank after the clues of the main cause (0) and those of other causes (1)."""
+
+
+class EvidenceLine(NamedTuple):
+    """One observation that supports the diagnosis of an incident.
+
+    Attributes:
+        what: The time and the first sentence.
+        more: Further sentences, or "".
+        source: Where `message` comes from, such as a log file and line; "" without a message.
+        message: The raw message; None if the evidence is that messages are missing.
+        quote: The beginning of the log line; "" for any other message.
+    """
+
+    what: str
+    more: str = ""
+    source: str = ""
+    message: Observation | None = None
+    quote: str = ""
+
+    @property
+    def citation(self) -> str:
+        """The quoted log line after its file and line number; "" for any other message."""
+        return f"{self.source}: {self.quote}" if self.quote else ""
+
+
+def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
+    """Return the most relevant clues, oldest first. Clues that differ only in their member share a line."""
+    clues_by_text: dict[str, list[Clue]] = {}
+    for clue in _relevant_clues(incident):
+        clues_by_text.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
+
+    candidates: list[tuple[int, EvidenceLine]] = []
+    for first, *others in clues_by_text.values():
+        at_ns = first.at_ns if first.message is None else first.message.received_ns
+        what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
+        if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
+            is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
+            when = "" if is_together else ", at another time"
+            more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()
+
+        source = _source(first.message, state)
+        quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
+        if quote and any(line.source == source for _at_ns, line in candidates):
+            continue  # each log line is quoted only once
+        candidates.append((at_ns, EvidenceLine(what + stop.strip(), more, source, first.message, quote)))
+
+    further_causes = len({fault.cause for fault in incident.faults}) - 1
+    lines: list[EvidenceLine] = []
+    for _at_ns, line in sorted(candidates[: MAX_EVIDENCE + further_causes], key=lambda item: item[0]):
+        is_repeat = any(earlier.more == line.more for earlier in lines)
+        lines.append(line._replace(more="") if is_repeat else line)
+    return tuple(lines)
+
+
+def _relevant_clues(incident: Incident) -> list[Clue]:
+    """Return the clues to show, the most relevant first. Those of other effects are left out: the impact has them."""
+    causes = {fault.cause for fault in incident.faults}
+    symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
+    kinds = {(clue.kind, clue.node) for clue in incident.clues}
+
+    def order(clue: Clue) -> tuple[int, int]:
+        rank_of_cause = 0 if clue.cause == incident.cause else 1
+        return _GENERAL_CLUES.get(clue.kind, rank_of_cause), clue.at_ns
+
+    def is_shown(clue: Clue) -> bool:
+        if clue.kind == ELECTED_CLUE:
+            return True
+        if incident.nodes and clue.node not in ("", *incident.nodes):
+            return False  # about a member that was suspected for a moment
+
+        rule = RULES.get(clue.cause)
+        if rule is not None and rule.shows_outage:
+            return clue.message is not None
+        if clue.kind == LOST_CLUE:
+            return (REPORTED_STOP_CLUE, clue.node) not in kinds  # both quote the same report
+        if clue.kind == KEPT_RUNNING_CLUE:
+            return len(incident.faults) == 1 and (f"{incident.cause}:note", clue.node) not in kinds
+
+        repeats_title = incident.is_planned or (rule is not None and rule.repeats_title)
+        is_new = clue.message is not None or not repeats_title
+        return clue.cause in causes | symptoms and is_new
+
+    return sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order)
+
+
+def _source(message: Observation | None, state: ClusterState) -> str:
+    if message is None:
+        return ""
+    if message.kind is Kind.LOG:
+        return message.source
+
+    observer = state.observers.get(message.observer)
+    node = None if observer is None else observer.node
+    path = message.source.rpartition(" ")[2]
+    noun = "connection" if message.kind is Kind.CONNECTION else "message"
+    return f"{path or noun} of {node or message.observer}"

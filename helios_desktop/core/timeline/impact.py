@@ -1,0 +1,133 @@
+"""What an incident meant for writes, in words."""
+
+from typing import NamedTuple
+
+from helios_desktop.core.cluster.rules.load import slow_writes
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import Zone, age_text, time_text
+from helios_desktop.core.model.incident import ELECTED_CLUE, NOTICEABLE_S, WITHDRAWAL, Certainty, Incident, Outage
+from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
+from helios_protocol.timestamps import NS
+
+
+class Statement(NamedTuple):
+    """A text in two parts: `what` is emphasized, and `more` follows it after a space, or is ""."""
+
+    what: str
+    more: str = ""
+
+
+def impact_of(incident: Incident, state: ClusterState, zone: Zone, length_ns: int, *, is_lasting: bool) -> Statement:
+    """Return the effect of an incident on writes.
+
+    Args:
+        incident: The latest version of the incident.
+        state: The current state, which is only read while the incident lasts.
+        zone: The time zone for the times in the text.
+        length_ns: For how long the incident is known to have lasted.
+        is_lasting: The incident is not over yet.
+    """
+    present_impact = _present_impact(incident, state, zone) if is_lasting else None
+    return present_impact or _overall_impact(incident, length_ns, is_lasting=is_lasting)
+
+
+def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
+    """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
+    outage = incident.outage
+    if outage is None or incident.is_logged or outage.may_be_over:
+        return None
+    if outage.ended_ns is not None:
+        return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
+
+    since = f"since {time_text(outage.began_ns.latest, zone)}"
+    if not outage.is_begin_seen:
+        since += " or earlier"
+    who = capitalized(outage.observed_text, *outage.observed)
+    has = "have" if len(outage.observed) > 1 else "has"
+    if outage.certainty is Certainty.LOCAL:
+        return Statement(f"{who} {has} been unable to write {since}.", "It is unknown whether the others can write.")
+
+    votes = state.health.votes
+    quorum = "" if votes is None else f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
+    if outage.is_probable:
+        return Statement(f"Writes have probably been stopped {since}.", f"{who} {has} committed nothing, and {quorum}.")
+    lacks_quorum = votes is not None and votes.left < votes.quorum
+    return Statement(f"Writes have been {outage.verb} {since}.", as_sentence(quorum) if lacks_quorum else "")
+
+
+def _overall_impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
+    outage = incident.outage
+    phases = []
+    if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == slow_writes.RULE.name):
+        slow_since_ns = next((clue.at_ns for clue in incident.clues if clue.cause == slow_writes.RULE.name), 0)
+        slow = "slow or failing" if incident.has_failed_writes else "slow"
+        # This is a minimum: slowness counts only once it is proved, and that takes a few seconds.
+        proved_ns = min(incident.slow_s * NS, max(NS, length_ns))
+        phases.append((slow_since_ns, f"{slow} for at least {age_text(proved_ns)}"))
+
+    if outage is not None:
+        if incident.is_logged and outage.is_leaderless:
+            verb = "no leader"
+        elif outage.has_minimum or outage.is_lasting:
+            verb = outage.verb
+        else:
+            verb = "possibly paused"
+        where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
+        phases.append((outage.began_ns.latest, f"{verb}{outage.for_text}{where}"))
+    elif incident.saw_outage:
+        return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
+
+    if phases:
+        what = as_sentence(", then ".join(text for _at_ns, text in sorted(phases)))
+        return Statement(what, "" if outage is None else _outage_note(outage, incident))
+    return _unmeasured_impact(incident, is_lasting=is_lasting)
+
+
+def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
+    """Return what can be said if writes were seen neither to stop nor to be slow."""
+    votes = incident.votes
+    is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
+
+    if incident.withdrawn_outages:
+        return Statement("Unknown.", WITHDRAWAL)
+    if incident.main.is_proved_stop and votes is not None and not votes.left:
+        return Statement("Stopped while the whole cluster was down.")
+    if incident.is_logged and votes is not None and votes.left < votes.quorum:
+        return Statement("Probably stopped.", "Too few members were left for a quorum.")
+    if incident.is_logged:
+        return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
+    if not incident.wrote:
+        reason = f"No write {'has been' if is_lasting else 'was'} seen during this period."
+        return Statement("Unknown.", reason if is_complete else "")
+    return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
+
+
+def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: bool) -> Statement:
+    if incident.unknown_s >= NOTICEABLE_S:
+        what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
+        return Statement(what, "Otherwise no interruption was seen.")
+    if incident.new_leader or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
+        return Statement("No interruption was seen.", "A short pause during the election could have been missed.")
+    if not incident.is_begin_seen:
+        return Statement("Unknown before it was first seen.", "Writes continued after that.")
+    return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
+
+
+def _outage_note(outage: Outage, incident: Incident) -> str:
+    if outage.is_probable:
+        return "Nothing was committed while a quorum was not responding."
+    if not outage.is_proved:
+        return "It is unknown whether the others could write."
+    if outage.ended_ns is None:
+        return ""
+    if incident.outage_count > 1:
+        return f"That was the longest of {incident.outage_count} interruptions."
+    if incident.is_logged:
+        return "Writes were stopped for at least that long." if outage.is_leaderless else ""
+    if outage.is_refused:
+        return "The graph counts refused writes as commits."
+    if outage.is_unapplied and not outage.is_leaderless:
+        return "The graph counts writes that were committed, but waited to be applied."
+    if not outage.is_leaderless or outage.had_leader:
+        return ""
+    return "The cluster had no leader." if outage.has_minimum else "The reports do not show how long the election took."
