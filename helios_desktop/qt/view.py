@@ -82,9 +82,9 @@ class ViewContext(QObject):
 
         self.navigator = Navigator()
         self.navigator.setParent(self)
-        self.navigator.changed.connect(self._follow)
+        self.navigator.shown_changed.connect(self._follow)
         self.navigator.time_selected.connect(self.time_changed)
-        self.navigator.arrived.connect(self.time_changed)
+        self.navigator.state_loaded.connect(self.time_changed)
 
         self.description: IncidentDescription | None = None
         self.periods: Sequence[Row] | None = None

@@ -64,7 +64,7 @@ class WindowHost:
 
         self.window = MainWindow(self, app, layout, theme)
         self._navigator = self.window.view.navigator
-        self._navigator.changed.connect(self._follow_navigator)
+        self._navigator.shown_changed.connect(self._follow_navigator)
         self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self._close(cluster)))
 
         program.secrets.warn = self.window.show_error

@@ -149,7 +149,7 @@ class GraphCanvas(QWidget):
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
-        view.navigator.moved.connect(self._follow)
+        view.navigator.viewpoint_changed.connect(self._follow)
         view.time_changed.connect(self._show_selected_state)
         view.incident_changed.connect(self.redraw)
 

@@ -105,7 +105,7 @@ class EventDetails(DetailsPage):
         self._loading: asyncio.Task[None] | None = None
 
         self.followed.connect(self._follow_link)
-        view.navigator.moved.connect(self._follow_row)
+        view.navigator.viewpoint_changed.connect(self._follow_row)
 
     @property
     def shown(self) -> Event | None:

@@ -80,7 +80,7 @@ class NodeDetails(DetailsPage):
         self.test = self.add_button("Test connection", self._start_test)
         self.copy = self.add_button("Copy addresses", self._copy_addresses)
         self.json = self.add_button("JSON", self._toggle_json)
-        view.navigator.moved.connect(self._follow_node)
+        view.navigator.viewpoint_changed.connect(self._follow_node)
 
     def _follow_node(self, before: Viewpoint) -> None:
         if before.node == self._view.node:

@@ -121,7 +121,7 @@ class Header(QFrame):
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
-        view.navigator.moved.connect(self.refresh)
+        view.navigator.viewpoint_changed.connect(self.refresh)
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
         """Add two buttons at the right of the headline, which are shown only for the demo.

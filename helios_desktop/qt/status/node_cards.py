@@ -63,7 +63,7 @@ class NodeCards(QWidget):
         self.setAccessibleName("Nodes")
 
         view.appearance_changed.connect(self.refresh)
-        view.navigator.moved.connect(self.refresh)
+        view.navigator.viewpoint_changed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""

@@ -300,4 +300,4 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._on_blurred)
         self._typing_timer.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._on_nodes_clicked)
-        self._view.navigator.moved.connect(self._show_filter)
+        self._view.navigator.viewpoint_changed.connect(self._show_filter)

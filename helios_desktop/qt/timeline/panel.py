@@ -530,7 +530,7 @@ class TimelinePanel(QWidget):
         view = self._view
         view.navigator.present_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
-        view.navigator.moved.connect(self._follow)
+        view.navigator.viewpoint_changed.connect(self._follow)
         self._range_timer.timeout.connect(self.show_query)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self.show_query)

@@ -99,7 +99,7 @@ class Banner(QFrame):
 
         self._build()
         view.source_changed.connect(self._on_source_changed)
-        view.navigator.changed.connect(self.refresh)
+        view.navigator.shown_changed.connect(self.refresh)
         view.file_written.connect(self.confirm)
         view.appearance_changed.connect(self.refresh)
 

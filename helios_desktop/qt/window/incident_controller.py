@@ -24,7 +24,7 @@ class IncidentController:
         self._side = side
         self._charts = charts
         self._refreshed: object = None
-        view.navigator.moved.connect(self._update)
+        view.navigator.viewpoint_changed.connect(self._update)
         view.time_changed.connect(self._update)
         view.navigator.incident_opened.connect(self._zoom)
         view.appearance_changed.connect(self._update)

@@ -402,8 +402,8 @@ class MainWindow(QMainWindow):
 
         navigator = self.view.navigator
         self.view.source_changed.connect(self._follow_source)
-        navigator.changed.connect(self._follow_navigator)
-        navigator.moved.connect(self._enable_actions)
+        navigator.shown_changed.connect(self._follow_navigator)
+        navigator.viewpoint_changed.connect(self._enable_actions)
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
 

@@ -336,7 +336,7 @@ class Panels(QWidget):
 
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
         for signal in (
-            view.navigator.moved,
+            view.navigator.viewpoint_changed,
             self.charts.range.length_changed,
             self.charts.updated,
             view.appearance_changed,

@@ -48,7 +48,7 @@ class SidePanel(QFrame):
         self._stack = QStackedWidget()
         self.splitter = QSplitter(handleWidth=1, childrenCollapsible=False)
         self._build()
-        navigator.moved.connect(self._follow)
+        navigator.viewpoint_changed.connect(self._follow)
         self.hide()
 
     def add(self, key: SidePage, page: Page) -> None:

@@ -130,7 +130,7 @@ def test_range_button_shows_and_changes_the_range(
     button = ToolButton(opens=True)
     qtbot.addWidget(button)
     menu = RangeMenu(button, panel.range, lambda: None)
-    for changed in (panel.range.length_changed, view.navigator.moved):
+    for changed in (panel.range.length_changed, view.navigator.viewpoint_changed):
         changed.connect(lambda: menu.show_range(view.times, view.present_ns))
     show(view, live.monitor)
     assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)

@@ -111,7 +111,7 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
 
     monkeypatch.setattr(navigator, "members_at", held)
     shown: list[int] = []
-    window.view.navigator.arrived.connect(lambda: shown.append(window.view.state.now_ns // NS - START_S))
+    window.view.navigator.state_loaded.connect(lambda: shown.append(window.view.state.now_ns // NS - START_S))
     click_time(window, START_S + 10)
     await until(lambda: threads)
     for second in (20, 40, 30):
