@@ -1,49 +1,32 @@
 """The timeline: the rows that chips, text and time range select, newest first."""
 
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
-from pathlib import Path
-from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, Qt, QTimer, Signal
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_filter import PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import Query, Row, RowKind
-from helios_desktop.core.timeline.timeline import Timeline
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.journal_file import OpenFile
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.header import TimelineHeader
-from helios_desktop.qt.timeline.loader import STEP, Loader, Page, Pager
+from helios_desktop.qt.timeline.loader import STEP, Page, Pager
 from helios_desktop.qt.timeline.model import TimelineModel
+from helios_desktop.qt.timeline.page_store import PageStore
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
 from helios_protocol.timestamps import NS, EpochNs
-from helios_system.tasks import LatestTask, Tasks
-
-_RANGE_DELAY_MS: Final = 200
-"""The rows of a selected range are loaded as soon as the wheel has stopped for this long."""
-
-
-class _Origin(NamedTuple):
-    """Where the rows come from: a file, the memory of a live cluster, or both."""
-
-    path: Path | None = None
-    live: ClusterSource | None = None
+from helios_system.tasks import Tasks
 
 
 class TimelinePanel(QWidget):
@@ -53,11 +36,6 @@ class TimelinePanel(QWidget):
         view: Supplies the cluster or recording.
         tasks: Runs the loading and the exports.
         length_s: Returns the length of the graphs' range if the user has chosen it; otherwise None.
-
-    Attributes:
-        page: The loaded rows.
-        totals: The counts by kind of the last page without a filter; None until such a page is loaded.
-        is_loading: Another page is being loaded.
     """
 
     page_changed = Signal()
@@ -73,22 +51,8 @@ class TimelinePanel(QWidget):
         self.rows = RowList(view, self.model)
         self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
 
-        # What has been loaded
-        self.page = Page()
-        self.totals: Mapping[RowKind, int] | None = None
-        self._has_page = False
-        self._periodic_count: int | None = None  # it comes after the page
-        self._read_error = ""
-
-        # What is being loaded, and from where
-        self.is_loading = False
-        self._origin = _Origin()
-        self._loader: Loader | None = None
-        self._file: OpenFile | None = None
-        self._loading = LatestTask(tasks)
-        self._last_query: Query | None = None
+        self._store = PageStore(view, tasks, self)
         self._is_refresh_pending = False
-        self._range_timer = QTimer(self, singleShot=True, interval=_RANGE_DELAY_MS)
 
         # These keep the panel from reacting to signals that it has caused itself.
         self._is_opening = False
@@ -124,6 +88,21 @@ class TimelinePanel(QWidget):
         )
 
     @property
+    def page(self) -> Page:
+        """The loaded rows."""
+        return self._store.page
+
+    @property
+    def totals(self) -> Mapping[RowKind, int] | None:
+        """The counts by kind of the last page without a filter; None until such a page is loaded."""
+        return self._store.totals
+
+    @property
+    def is_loading(self) -> bool:
+        """Whether another page is being loaded."""
+        return self._store.is_loading
+
+    @property
     def query(self) -> Query:
         """The query from the checked kinds, the search field and the graphs' time range.
 
@@ -154,29 +133,21 @@ class TimelinePanel(QWidget):
         Returns:
             The event; None if it was deleted or the file cannot be read.
         """
-        source = self._view.source
-        event = None if source is None else source.log.get(number)
-        if event is None and self._file is not None:
-            with suppress(*FAILURES):
-                event = self._file.reader().event(number)
-        return event
+        return self._store.read_event(number)
 
     def show_source(self) -> None:
         """Clear and reload the list if the view has another cluster or file. Call it after the source has changed."""
-        if self._origin != self._wanted_origin():
-            self.page = Page()
-            self.totals = None
+        if self._store.has_source_changed:
+            self._store.clear()
             self.page_changed.emit()
             self.model.show(())
             self.reload()
 
     def reload(self) -> None:
         """Read everything again, as is necessary if events were added before the first one."""
-        if self._read_error:
+        if self._store.read_error:
             self.header.show_message("")
-        self._origin = self._wanted_origin()
-        self._read_error = ""
-        self._open(self._origin.path)
+        self._store.open()
 
     def refresh(self) -> None:
         """Start to load new rows in the background. Call it regularly.
@@ -185,13 +156,11 @@ class TimelinePanel(QWidget):
         """
         if not self.isVisible() and self._view.navigator.selected is None:
             return
-        if self._origin != self._wanted_origin():
+        if self._store.has_source_changed:
             self.reload()  # the recording has begun or ended
 
         self._is_refresh_pending = self.is_loading
-        if self.is_loading or not self._has_page:
-            return
-        if self._origin.live is not None or self.query != self._last_query:
+        if self._store.needs_refresh(self.query):
             self._load(Pager.held if self._is_held else Pager.followed)
 
     def scroll_to(self, at_ns: EpochNs, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
@@ -208,7 +177,7 @@ class TimelinePanel(QWidget):
             elif self.rows.verticalScrollBar().value():  # at the top, the list keeps following
                 self.rows.scrollTo(self.rows.currentIndex(), RowList.ScrollHint.PositionAtCenter)
 
-        if self._may_lack(at_ns):
+        if self._store.may_lack(at_ns):
             self._load(partial(Pager.around, at_ns=at_ns), then=show)
         else:
             self._load(Pager.held, then=show)
@@ -249,32 +218,14 @@ class TimelinePanel(QWidget):
 
     def close_files(self) -> None:
         """Close the journal. Nothing can be shown after that."""
-        self._loading.cancel()
-        if self._loader is not None:
-            self._loader.close()
-            self._loader = None
-        if self._file is not None:
-            self._file.close()
-            self._file = None
-        self.is_loading = False
+        self._store.close()
 
-    # Loading
-
-    def _wanted_origin(self) -> _Origin:
-        source = self._view.source
-        return _Origin(path=None if source is None else source.recording_path, live=self._view.live)
-
-    def _open(self, path: Path | None) -> None:
-        self.close_files()
-        if self._origin != _Origin():
-            self._file = None if path is None else OpenFile(path)
-            self._loader = Loader(path, self._origin.live)
-        self.show_query()
+    # Which rows to load
 
     @property
     def _is_held(self) -> bool:
         """Whether new rows are only counted, so that the list does not move."""
-        if not self._has_page:
+        if not self._store.is_valid:
             return False
         is_scrolled = self.rows.verticalScrollBar().value() > 0
         return not self._view.is_present or is_scrolled or self._is_reading or self.page.has_newer
@@ -284,18 +235,9 @@ class TimelinePanel(QWidget):
         """Whether a row is selected among periodic messages, which arrive so fast that it would leave the view."""
         return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
-    def _may_lack(self, at_ns: EpochNs) -> bool:
-        """Return whether rows of this time may be missing from the page."""
-        rows = self.page.rows
-        if not self._has_page or not rows:
-            return True
-        return at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
-
     def show_query(self) -> None:
         """Load the rows of `query` from the start: those around the selection, or else the newest."""
-        self._range_timer.stop()
-        self._has_page = False
-        self._periodic_count = None
+        self._store.invalidate()
 
         at_ns = _time_of_selection(self._view.viewpoint)
         if at_ns is None:
@@ -312,9 +254,7 @@ class TimelinePanel(QWidget):
             self.rows.clearSelection()
 
         if now.range_s is not None and now.range_s != before.range_s:
-            self._loading.cancel()
-            self.is_loading = self._loader is not None
-            self._range_timer.start()
+            self._store.postpone()
         elif (now.range_s, now.node) != (before.range_s, before.node):
             self.show_query()
         elif not self._is_opening:
@@ -337,50 +277,20 @@ class TimelinePanel(QWidget):
 
     def _load(self, make_page: Callable[[Pager], Page], then: Callable[[], None] = lambda: None) -> None:
         """Compute a page in the background, show it, and call `then`. This cancels any earlier load."""
-        query = self.query
-        zone = clock_style(self._view.times)
-        old_page = self.page if self._has_page else Page()
-
-        def job(timeline: Timeline) -> Page:
-            return make_page(Pager(timeline, query, zone, old_page))
-
-        if self._loader is not None:
-            self._last_query = query
-            self.is_loading = True
-            self._loader.update()
-            self._loading.start(self._read(self._loader, query, job, then))
-        if not self._has_page:
+        self._store.load(self.query, make_page, partial(self._show_page, then))
+        if not self._store.is_valid:
             self._show_status()
-
-    async def _read(
-        self, loader: Loader, query: Query, job: Callable[[Timeline], Page], then: Callable[[], None]
-    ) -> None:
-        try:
-            page = await loader.run(job)
-            self._show(query, then, page)
-            if _counts_periodic(query) and not self.is_loading:  # this can take long, so any other page cancels it
-                counts = await loader.run(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}))
-                self._periodic_count = counts[RowKind.PERIODIC]
-                self._show_status()
-        except (*FAILURES, PatternError) as error:
-            self._fail(error)
 
     # Showing the result
 
-    def _show(self, query: Query, then: Callable[[], None], page: Page) -> None:
-        has_new_groups = page.groups is not self.page.groups
-        self.page = page
-        self.is_loading = False
-        self._has_page = True
-
+    def _show_page(self, then: Callable[[], None], old_page: Page) -> None:
+        page = self.page
         self._is_showing = True
-        if has_new_groups:
+        if page.groups is not old_page.groups:
             self.model.show(page.groups)
         then()
         self._is_showing = False
 
-        if query.filter == EventFilter():
-            self.totals = {**page.counts, RowKind.ELECTIONS: page.elections}
         self.page_changed.emit()
         self._view.elections = page.wins
         self._view.show_periods(page.periods)
@@ -389,21 +299,11 @@ class TimelinePanel(QWidget):
         if self._is_refresh_pending:
             self.refresh()
 
-    def _fail(self, error: Exception) -> None:
-        self.is_loading = False
+    def _show_failure(self, error: Exception) -> None:
         self._view.show_periods(None)
         if isinstance(error, PatternError):
             self.header.show_message(str(error), is_error=True)
-            self.page = Page(incidents=self.page.incidents, periods=self.page.periods)
-            self._has_page = False
             self.model.show(())
-            self._show_status()
-            return
-
-        self._read_error = f"Cannot read older events: {error}."
-        if self._origin.live is not None and self._file is not None:
-            self._read_error += " Showing only those in memory."
-            self._open(None)
         self._show_status()
 
     def _show_status(self) -> None:
@@ -426,24 +326,20 @@ class TimelinePanel(QWidget):
             self.rows.viewport().update()  # the times are ages
 
     def _show_counts(self, query: Query) -> None:
-        counts: dict[RowKind, int | None] = {}
-        if self._has_page:
-            counts = {kind: self.page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC}
-        if self._periodic_count is not None or not _counts_periodic(query):
-            counts[RowKind.PERIODIC] = self._periodic_count
+        counts = self._store.counts(query)
 
         # An election can have several rows. Its chip counts elections, but the search field counts rows.
         chip_counts = dict(counts)
-        if self._has_page:
+        if self._store.is_valid:
             chip_counts[RowKind.ELECTIONS] = self.page.elections
 
         self.header.chips.show_counts(chip_counts)
-        self.header.show_counts(counts, query.listed_kinds, self._read_error)
+        self.header.show_counts(counts, query.listed_kinds, self._store.read_error)
 
     def _empty_notice(self, query: Query) -> str:
-        if self._loader is None:
+        if not self._store.is_open:
             return "Not connected."
-        if not self._has_page:
+        if not self._store.is_valid:
             return "Searching…" if self.is_loading else ""
         if query == Query():
             return "Waiting for the first message."
@@ -453,7 +349,7 @@ class TimelinePanel(QWidget):
     # Slots
 
     def _on_scrolled(self, value: int) -> None:
-        if self._is_showing or not self._has_page:
+        if self._is_showing or not self._store.is_valid:
             return
 
         bar = self.rows.verticalScrollBar()
@@ -512,6 +408,10 @@ class TimelinePanel(QWidget):
         self.setMinimumHeight(1)
 
     def _connect(self) -> None:
+        self._store.query_needed.connect(self.show_query)
+        self._store.periodic_counted.connect(self._show_status)
+        self._store.failed.connect(self._show_failure)
+
         header = self.header
         header.changed.connect(self.show_query)
         header.export.clicked.connect(self.open_export)
@@ -531,7 +431,6 @@ class TimelinePanel(QWidget):
         view.navigator.present_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
         view.navigator.viewpoint_changed.connect(self._follow)
-        self._range_timer.timeout.connect(self.show_query)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self.show_query)
         view.appearance_changed.connect(rows.viewport().update)
@@ -541,8 +440,3 @@ def _time_of_selection(viewpoint: Viewpoint) -> EpochNs | None:
     if viewpoint.row is not None:
         return viewpoint.row.at_ns
     return viewpoint.at_ns if viewpoint.incident is None else viewpoint.incident.incident.since_ns
-
-
-def _counts_periodic(query: Query) -> bool:
-    """With a filter, each periodic message must be decoded to be counted. That is only worth it if they are listed."""
-    return RowKind.PERIODIC in query.listed_kinds or without_range(query.filter) == EventFilter()
