@@ -48,7 +48,7 @@ class ClusterMenu:
         connect_controller: Opens the saved cluster that the user picks.
 
     Attributes:
-        saved: The saved clusters to offer. The owner keeps them up to date.
+        saved: The saved clusters to offer; see `set_saved`.
     """
 
     def __init__(self, host: AppInterface, navigator: Navigator, connect_controller: ConnectController) -> None:
@@ -56,8 +56,15 @@ class ClusterMenu:
         self._navigator = navigator
         self._connect_controller = connect_controller
         self.saved: tuple[SavedCluster, ...] = ()
-        self.unseen = Counter[OpenCluster]()
-        """The number of new incidents per cluster."""
+        self._unseen = Counter[OpenCluster]()
+
+    def set_saved(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
+        """Offer these saved clusters in the next menu."""
+        self.saved = saved_clusters
+
+    def set_unseen(self, counts: Counter[OpenCluster]) -> None:
+        """Give the next menu the number of new incidents per cluster."""
+        self._unseen = counts
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions *All clusters* and *Manage saved clusters*."""
@@ -97,8 +104,8 @@ class ClusterMenu:
         colours = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
         for opened in self._host.opened:
             level, headline = state_of(opened)
-            if self.unseen[opened]:
-                headline += f", {plural(self.unseen[opened], 'new incident')}"
+            if self._unseen[opened]:
+                headline += f", {plural(self._unseen[opened], 'new incident')}"
             text = f"{opened.shown_config.name}\t{headline}".replace("&", "&&")
             icon = line_icon(LEVEL_SYMBOLS[level], colours.get(level, theme.text_secondary))
             action = menu.addAction(icon, text, partial(self._navigator.show, opened))

@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QMainWindow
+from PySide6.QtWidgets import QAbstractButton, QMainWindow
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.commands.actions import Action, MenuSection
@@ -46,6 +46,19 @@ class CommandController:
         self.palette.used.connect(lambda used: settings.setValue(_RECENT, msgspec.json.encode(used).decode()))
         self.commands = Commands(window, (*actions, *self._own_actions()))
         self.menus = Menus(window, self.commands, open_saved)
+
+    def add_palette_button(self, button: QAbstractButton) -> None:
+        """Make a button open the palette, and name the shortcut in its tool tip."""
+        button.clicked.connect(self.palette.open)
+        self.commands.explain(button, PALETTE)
+
+    def show_saved_clusters(self, saved_clusters: Sequence[SavedCluster]) -> None:
+        """List these saved clusters in the menu."""
+        self.menus.show_saved_clusters(saved_clusters)
+
+    def set_theme(self, theme: Theme) -> None:
+        """Change the colours of the palette."""
+        self.palette.set_theme(theme)
 
     def _own_actions(self) -> tuple[Action, ...]:
         tip = "Search all actions, nodes, saved clusters and bookmarks"

@@ -26,6 +26,7 @@ from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
+from helios_desktop.qt.commands.actions import Action
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
@@ -94,7 +95,6 @@ class Header(QFrame):
         # The top bar
         self.cluster = ToolButton(kind="title", opens=True)
         self.alerts_elsewhere = 0
-        """The number of open alerts of the clusters that are not shown. It is written beside the name."""
         self.badge = Badge()
         self.insecure = Badge()
         """Shown for as long as certificates are not verified."""
@@ -122,6 +122,14 @@ class Header(QFrame):
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
         view.navigator.viewpoint_changed.connect(self.refresh)
+
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the actions of the subscriptions."""
+        return self.subscriptions.create_actions()
+
+    def set_alerts_elsewhere(self, count: int) -> None:
+        """Set the number of open alerts of the clusters that are not shown. `refresh` writes it beside the name."""
+        self.alerts_elsewhere = count
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
         """Add two buttons at the right of the headline, which are shown only for the demo.

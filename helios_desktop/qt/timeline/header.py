@@ -76,6 +76,8 @@ class TimelineHeader(QWidget):
     """The filter has changed, or the chips that are chosen."""
     left = Signal()
     """The user left the search field with Down, Enter or Escape. The owner should focus the list."""
+    faults_chosen = Signal()
+    """The user has chosen chips that include outages or faults."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -181,6 +183,11 @@ class TimelineHeader(QWidget):
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())
         self.unseen_button.setVisible(count > 0)
+
+    def _on_chips_changed(self) -> None:
+        self.changed.emit()
+        if self.chips.kinds & {RowKind.OUTAGES, RowKind.FAULTS}:
+            self.faults_chosen.emit()
 
     # The search field
 
@@ -291,7 +298,7 @@ class TimelineHeader(QWidget):
         self.search.setCompleter(self._completer)
 
     def _connect(self) -> None:
-        self.chips.changed.connect(self.changed)
+        self.chips.changed.connect(self._on_chips_changed)
         self.search_button.clicked.connect(self.focus_search)
         self.search.textEdited.connect(self._on_typed)
         self.search.textChanged.connect(self._on_text_changed)

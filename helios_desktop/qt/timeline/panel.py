@@ -39,6 +39,8 @@ class TimelinePanel(QWidget):
     """
 
     page_changed = Signal()
+    incidents_seen = Signal()
+    """The user has asked for outages, faults or the new incidents."""
 
     def __init__(self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None]) -> None:
         super().__init__()
@@ -376,6 +378,7 @@ class TimelinePanel(QWidget):
     def _show_new_incidents(self) -> None:
         self.header.clear()
         self._view.navigator.go_live()
+        self.incidents_seen.emit()
 
     def _open_row(self, row: Row) -> None:
         self._is_opening = True  # the row is selected already, and must stay under the pointer
@@ -414,6 +417,7 @@ class TimelinePanel(QWidget):
 
         header = self.header
         header.changed.connect(self.show_query)
+        header.faults_chosen.connect(self.incidents_seen)
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)

@@ -22,19 +22,12 @@ from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import LinkError, address_in
-from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt import shown
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import ClusterMenu
 from helios_desktop.qt.commands.actions import Action
 from helios_desktop.qt.commands.command_controller import CommandController
-from helios_desktop.qt.commands.palette_entries import (
-    Source,
-    cluster_entries,
-    incident_entries,
-    node_entries,
-    note_entries,
-)
+from helios_desktop.qt.commands.palette_entries import Source, cluster_entries
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.pacer import Pacer
@@ -107,6 +100,8 @@ class MainWindow(QMainWindow):
         self.start_page = self._start_controller.page
         self.all_clusters = AllClusters(self.view, host)
         self.panels = Panels(self.view, settings, self._tasks)
+        self._header = self.panels.header
+        self._banner = self.panels.banner
         self.pages = QStackedWidget()
         self._central = QWidget()
 
@@ -156,7 +151,7 @@ class MainWindow(QMainWindow):
 
     def show_error(self, message: str) -> None:
         """Show an error in the banner until it is dismissed or the source changes; "" removes the error."""
-        self.panels.banner.show_error(message)
+        self._banner.show_error(message)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
         """Count the alerts of all clusters: open alerts in the title, new alerts above the timeline and in the menu."""
@@ -167,20 +162,16 @@ class MainWindow(QMainWindow):
     def _count_alerts(self) -> None:
         cluster = self.view.navigator.cluster
         unseen = Counter(alert.opened for alert in self._alerts if alert.is_new)
-        self.clusters.unseen = unseen
-        self.panels.timeline.header.show_new_incidents(0 if cluster is None else unseen[cluster])
-        self.panels.header.alerts_elsewhere = sum(
-            alert.is_open for alert in self._alerts if alert.opened is not cluster
+        self.clusters.set_unseen(unseen)
+        self.panels.show_alert_counts(
+            unseen=0 if cluster is None else unseen[cluster],
+            elsewhere=sum(alert.is_open for alert in self._alerts if alert.opened is not cluster),
         )
         self._show_title()
 
     def _mark_incidents_seen(self) -> None:
         if (cluster := self.view.navigator.cluster) is not None:
             self.incidents_seen.emit(cluster)
-
-    def _chips_changed(self) -> None:
-        if self.panels.timeline.header.chips.kinds & {RowKind.OUTAGES, RowKind.FAULTS}:
-            self._mark_incidents_seen()
 
     def go_to_alert(self, alert: ClusterAlert) -> None:
         """Show the cluster of an alert, and its incident or event."""
@@ -251,7 +242,7 @@ class MainWindow(QMainWindow):
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
 
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
-        if not (self.panels.charts.hasFocus() or self.panels.timeline.rows.hasFocus()):
+        if not self.panels.has_focus_on_data:
             self._central.setFocus()
         self.settings_controller.show_mistakes()
 
@@ -265,7 +256,7 @@ class MainWindow(QMainWindow):
             page = self.panels
 
         self.pages.setCurrentWidget(page)
-        self.panels.header.setVisible(page is self.panels)
+        self._header.setVisible(page is self.panels)
         if page is self.start_page:
             self.start_page.take_focus()
 
@@ -278,18 +269,15 @@ class MainWindow(QMainWindow):
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""
-        lists_periodic = RowKind.PERIODIC in self.panels.timeline.query.listed_kinds
-        return self.view.is_calm and not (self.view.is_covered or lists_periodic)
+        return self.view.is_calm and not (self.view.is_covered or self.panels.lists_periodic)
 
     def _show_title(self) -> None:
         self.setWindowTitle(window_title(self.view.source, sum(alert.is_open for alert in self._alerts)))
 
     def _history_changed(self) -> None:
         """The log of the live cluster was replaced, or older events were fetched."""
-        self.panels.timeline.reload()
+        self.panels.reload()
         self._show_title()
-        self.panels.banner.reset_problems()
-        self.panels.charts.redraw()
         self.pacer.request_refresh()
 
     # Input
@@ -331,8 +319,7 @@ class MainWindow(QMainWindow):
     @property
     def parts(self) -> tuple[QWidget, ...]:
         """Everything in the window, in reading order."""
-        panels = self.panels
-        return (panels.header, self.start_page, self.all_clusters, *panels.in_order, panels.banner)
+        return (self._header, self.start_page, self.all_clusters, *self.panels.in_order, self._banner)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
         """Accept a recording, or logs."""
@@ -347,7 +334,7 @@ class MainWindow(QMainWindow):
 
     def _open_menu(self) -> None:
         """Open the menu of all clusters below the name of the one that is shown."""
-        button = self.panels.header.cluster
+        button = self._header.cluster
         if not button.isVisible():
             button = self.all_clusters.cluster
         menu = self.clusters.menu(self, self.commands, self.view.theme)
@@ -364,14 +351,14 @@ class MainWindow(QMainWindow):
             problem = str(error)
 
         self.start_page.show_saved_clusters(saved_clusters, problem)
-        self.clusters.saved = saved_clusters
-        self.command_controller.menus.show_saved_clusters(saved_clusters)
+        self.clusters.set_saved(saved_clusters)
+        self.command_controller.show_saved_clusters(saved_clusters)
 
     def _apply_appearance(self) -> None:
         theme = self.appearance.theme
         apply_style_sheet(self, theme)
         self.view.set_appearance(theme, self.appearance.times)
-        self.command_controller.palette.set_theme(theme)
+        self.command_controller.set_theme(theme)
         self.pacer.refresh()
 
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
@@ -390,7 +377,7 @@ class MainWindow(QMainWindow):
         central = self._central
         central.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
         central.setAccessibleName("Overview")
-        central.setLayout(vbox(self.panels.header, self.pages, self.panels.banner, grows=self.pages))
+        central.setLayout(vbox(self._header, self.pages, self._banner, grows=self.pages))
         self.setCentralWidget(central)
         self.setMinimumSize(*MINIMUM)
 
@@ -407,28 +394,22 @@ class MainWindow(QMainWindow):
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
 
-        header = self.panels.header
-        self.commands.explain(header.search, "palette.open")
-        header.search.clicked.connect(self.command_controller.palette.open)
-        for row in (header, self.panels.banner):
+        for row in (self._header, self._banner):
             row.reconnect.clicked.connect(self._connect_controller.reconnect)
             row.sign_in.clicked.connect(self._connect_controller.sign_in_again)
-        self.panels.banner.save_as_new.clicked.connect(self._connect_controller.save_as_new)
-        self.panels.banner.gateways_changed.connect(self._connect_controller.change_gateways)
-        header.cluster.clicked.connect(self._open_menu)
-        self.commands.explain(self.panels.timeline.header.search, "timeline.find")
+        self._banner.save_as_new.clicked.connect(self._connect_controller.save_as_new)
+        self._banner.gateways_changed.connect(self._connect_controller.change_gateways)
 
-        for part in (self.start_page, self.all_clusters):
-            part.search.clicked.connect(self.command_controller.palette.open)
-            self.commands.explain(part.search, "palette.open")
+        for part in (self._header, self.start_page, self.all_clusters):
+            self.command_controller.add_palette_button(part.search)
+        self._header.cluster.clicked.connect(self._open_menu)
         self.all_clusters.cluster.clicked.connect(self._open_menu)
         self.all_clusters.event_chosen.connect(self._go_to_event)
         self.all_clusters.chosen.connect(navigator.show)
         self.all_clusters.chosen.connect(navigator.go_live)  # its card showed the present
         self.start_page.back.clicked.connect(navigator.go_back)
 
-        self.panels.timeline.header.unseen_button.clicked.connect(self._mark_incidents_seen)
-        self.panels.timeline.header.chips.changed.connect(self._chips_changed)
+        self.panels.incidents_seen.connect(self._mark_incidents_seen)
         self._start_controller.connect_signals(
             self._connect_controller, self.playback_controller, self.settings_controller
         )
@@ -438,7 +419,7 @@ class MainWindow(QMainWindow):
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
         self.pacer.add(self, self._show_title)
-        self.pacer.add(self.panels, lambda: self.panels.banner.show_other_clusters(self._host.opened))
+        self.pacer.add(self.panels, lambda: self._banner.show_other_clusters(self._host.opened))
 
     def _all_actions(self) -> tuple[Action, ...]:
         """Return the actions of all parts."""
@@ -446,12 +427,11 @@ class MainWindow(QMainWindow):
             *self._connect_controller.create_actions(),
             *self._start_controller.create_actions(),
             *self.playback_controller.create_actions(),
-            *self.panels.timeline.create_actions(),
-            *self.panels.graph_actions.create_actions(),
+            *self.panels.create_actions(),
             *self.appearance.create_actions(),
             *self.settings_controller.create_actions(),
             *self.clusters.create_actions(),
-            *self.panels.header.subscriptions.create_actions(),
+            *self._header.create_actions(),
             *window_actions(self, self.view, self.panels),
         )
 
@@ -466,16 +446,5 @@ class MainWindow(QMainWindow):
                 show=navigator.show,
                 open_=self._connect_controller.open_saved,
             ),
-            lambda: node_entries(self.view.source, navigator.open_node, self.panels.timeline.header.choose_node),
-            lambda: incident_entries(
-                self.panels.timeline.incidents(),
-                navigator.open_incident,
-                self.view.names.shorten,
-                self.view.times,
-            ),
-            lambda: note_entries(
-                self.panels.timeline.page.notes, self.playback_controller.go_to_note, self.appearance.times
-            ),
-            self.panels.graph_actions.palette_entries,
-            self.panels.demo.palette_entries,
+            *self.panels.palette_sources(self.playback_controller.go_to_note),
         )

@@ -1,19 +1,23 @@
 """The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
 
+from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from PySide6.QtCore import QEvent, QObject, QSettings, Qt
+from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QSplitter, QWidget
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine
 from helios_desktop.core.graphs.samples import Point, time_ns
+from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
+from helios_desktop.qt.commands.actions import Action
 from helios_desktop.qt.commands.commands import Commands
+from helios_desktop.qt.commands.palette_entries import Source, incident_entries, node_entries, note_entries
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu, offered_graphs, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -64,6 +68,9 @@ class Panels(QWidget):
         banner: The window places it below this page.
     """
 
+    incidents_seen = Signal()
+    """The user has asked the timeline for outages, faults or the new incidents."""
+
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
@@ -106,6 +113,44 @@ class Panels(QWidget):
         for panel in (self.nodes, self.charts, self.timeline, self.side):
             pacer.add(panel, panel.refresh)
 
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the actions of the timeline and the graphs."""
+        return (*self.timeline.create_actions(), *self.graph_actions.create_actions())
+
+    def palette_sources(self, go_to_note: Callable[[Note], None]) -> tuple[Source, ...]:
+        """Return this page's sources of palette entries. `go_to_note` gets the bookmark that the user picks."""
+        view = self._view
+        navigator = view.navigator
+        timeline = self.timeline
+        return (
+            lambda: node_entries(view.source, navigator.open_node, timeline.header.choose_node),
+            lambda: incident_entries(timeline.incidents(), navigator.open_incident, view.names.shorten, view.times),
+            lambda: note_entries(timeline.page.notes, go_to_note, view.times),
+            self.graph_actions.palette_entries,
+            self.demo.palette_entries,
+        )
+
+    @property
+    def has_focus_on_data(self) -> bool:
+        """Whether the graphs or the timeline's rows have the focus."""
+        return self.charts.hasFocus() or self.timeline.rows.hasFocus()
+
+    @property
+    def lists_periodic(self) -> bool:
+        """Whether the timeline lists periodic messages."""
+        return RowKind.PERIODIC in self.timeline.query.listed_kinds
+
+    def show_alert_counts(self, *, unseen: int, elsewhere: int) -> None:
+        """Show how many incidents of this cluster are new, and how many alerts of other clusters are open."""
+        self.timeline.header.show_new_incidents(unseen)
+        self.header.set_alerts_elsewhere(elsewhere)
+
+    def reload(self) -> None:
+        """Read everything again. Call it when the history of the live cluster has changed."""
+        self.timeline.reload()
+        self.banner.reset_problems()
+        self.charts.redraw()
+
     def _summarize(self) -> None:
         """Give the header what happened in a recording. A zoom or a filter does not change it."""
         charts = self.charts
@@ -141,9 +186,12 @@ class Panels(QWidget):
     def add_actions(self, commands: Commands) -> None:
         """Add *Incident report*, *Copy as text* and *Bookmark* to the *Why?* page and the event details. Call it once.
 
+        The timeline's search field gets the tool tip of its action.
+
         Args:
-            commands: Must have the actions `recording.report` and `notes.bookmark`.
+            commands: Must have the actions `recording.report`, `notes.bookmark` and `timeline.find`.
         """
+        commands.explain(self.timeline.header.search, "timeline.find")
         for page in (self.why, self.inspector):
             page.add_action("Incident report…", commands["recording.report"])
             page.add_button("Copy as text", page.copy_text)
@@ -355,6 +403,7 @@ class Panels(QWidget):
 
         self.inspector.event_activated.connect(self.seek)
         self.inspector.message_found.connect(self._scroll_to_message)
+        self.timeline.incidents_seen.connect(self.incidents_seen)
         self.timeline.rows.pointed.connect(self.charts.point)
         self.charts.pointed.connect(self.timeline.rows.point)
         self.charts.range.length_changed.connect(self.timeline.show_query)
