@@ -19,7 +19,7 @@ from tests.support.examples import IS_FUZZING
 from tests.support.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
 
 register_plugins()
-pytest.register_assert_rewrite("tests.qt.scenes")
+pytest.register_assert_rewrite("tests.core.cluster.health.outages", "tests.qt.scenes")
 pytest_plugins = ["pytester", "tests.starvation", "tests.tiers"]
 # Rewriting the assertions takes two thirds of the collection, unless the result may be saved.
 sys.dont_write_bytecode = False

@@ -29,9 +29,9 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
+from tests.replays.lab.replay import RECORDINGS, read_run
 from tests.support.etcd.real_logs import REAL
 from tests.support.fold_driver import captured
-from tests.tools.lab.replay import RECORDINGS, read_run
 
 ROOT: Final = Path(__file__).parents[2]
 RELEASES: Final = ROOT / "tests" / "fixtures" / "releases"

@@ -7,11 +7,11 @@ from typing import Final
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.plugins import register_plugins
 from helios_desktop.service.config.schema import Config
-from tests.docs import performance
 from tests.docs.commands import commands_page
 from tests.docs.rules import rules_page
 from tests.docs.settings import DESKTOP_HEAD, SERVER_HEAD, settings_page
 from tests.docs.troubleshooting import troubleshooting_page
+from tests.tools.benchmarks import performance
 
 DOCS: Final = Path(__file__).parents[2] / "docs"
 PAGES: Final[dict[str, Callable[[], str]]] = {

@@ -15,7 +15,7 @@ from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.style.theme import DARK, apply_colours, load_fonts
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.captured_cluster import RealCluster
+from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
 from tests.support.recordings import journal, written
 from tests.support.window import main_window
@@ -113,9 +113,9 @@ def view(qapp: QApplication) -> ViewContext:
 
 
 @pytest.fixture
-def cluster() -> RealCluster:
+def cluster() -> FakeGoCluster:
     """Return three real gateways that have reported for a while; node-3 leads."""
-    made = RealCluster()
+    made = FakeGoCluster()
     made.open()
     made.run(20)
     return made

@@ -30,8 +30,8 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
-from tests.qt import user
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
+from tests.support.qt import user
 from tests.support.recordings import NODES, open_recorder, replay_of_copy, written
 from tests.support.waiting import until
 from tests.support.window import main_window

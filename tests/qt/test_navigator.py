@@ -17,10 +17,10 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.navigator import UNREADABLE, Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.graphs.driver import drawn
-from tests.qt.user import choose_action, click, opened, press
-from tests.qt.window.steps import arrived, click_event
 from tests.support.fakes import NS, FakeCluster, FakeDemo, FakeHost, SpyMonitor, open_cluster, show
+from tests.support.qt.graphs import drawn
+from tests.support.qt.steps import arrived, click_event
+from tests.support.qt.user import choose_action, click, opened, press
 from tests.support.recordings import events_of, go_on, written
 from tests.support.waiting import until
 

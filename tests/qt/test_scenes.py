@@ -6,7 +6,7 @@ from difflib import unified_diff
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QPoint, Qt, QTimer
+from PySide6.QtCore import QPoint, Qt
 from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.formatting import TimeStyle, time_text
@@ -20,14 +20,13 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt import user
-from tests.qt.graphs.driver import drawn, place, tip
 from tests.qt.scenes import check_picture, check_scene, check_text, scene_lines
+from tests.qt.settling import settle
 from tests.support.fakes import START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import place, tip
 from tests.support.recordings import NODES, begin, written
 from tests.support.reports import real_recording
-from tests.support.waiting import until
-from tests.tools.pictures import is_loaded
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems draw and measure letters differently")
 SPIKE_S = START_S + 125
@@ -87,21 +86,6 @@ async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[Fake
     await settle(hidden_window)
     yield fake
     await fake.monitor.close_recording()
-
-
-async def settle(window: MainWindow) -> None:
-    charts = window.panels.charts
-    own = Qt.FindChildOption.FindDirectChildrenOnly
-    delays = [
-        timer for part in (charts, window.panels.timeline.header) for timer in part.findChildren(QTimer, options=own)
-    ]
-    for _turn in range(2):
-        await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in delays))
-        await window.view.navigator._tasks.wait()
-        window.pacer.refresh()
-        await charts.tasks.wait()
-        await until(lambda: not drawn(charts).is_loading and is_loaded(window.panels.timeline))
-        QApplication.sendPostedEvents()
 
 
 async def check(window: MainWindow, name: str, *, keeps_pointer: bool = False) -> None:

@@ -15,13 +15,13 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import shown_level
 from helios_protocol.timestamps import NS
-from tests.qt import user
 from tests.qt.scenes import check_text
-from tests.qt.test_scenes import settle
+from tests.qt.settling import settle
+from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.fakes import FakeCluster, show
+from tests.support.qt import user
 from tests.support.reports import record, report, sentences
 from tests.tiers import slow_except
-from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 STORIES: Final = {
     "plain-all": ("plain-leader-then-follower-killed", (-3, 3, 20, 70, 135)),

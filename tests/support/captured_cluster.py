@@ -53,7 +53,7 @@ def pong(fake: FakeCluster, observer: str) -> None:
     fake.see(Observation(observer, 1, fake.now_ns, Kind.FRAME, json.dumps({"type": "pong", "timestamp": stamp})))
 
 
-class RealCluster:
+class FakeGoCluster:
     """Nodes, of which some have gateways that `fake` observes. Set `leaders`, `down` and `term`, then `run`.
 
     leaders: who says that it leads; more than one is what Raft rules out

@@ -17,8 +17,8 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.etcd.logs.observations import observations_of
+from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.etcd.real_logs import whole_history
-from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "https://node1:8443"}
 CHECKPOINT_EVERY = 5_000

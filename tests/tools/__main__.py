@@ -27,7 +27,9 @@ def _module(name: str, *arguments: str) -> tuple[str, ...]:
 
 
 TOOLS: Final = {
-    "simulate-faults": Tool("Judge the monitor on simulated random faults.", _module("tests.tools.truth"), True),
+    "simulate-faults": Tool(
+        "Judge the monitor on simulated random faults.", _module("tests.tools.simulate_faults"), True
+    ),
     "sequences": Tool("Judge incidents and alerts after several faults.", _module("tests.tools.sequences"), True),
     "lab": Tool("Judge the monitor on real etcd under faults. As root; 15 min.", _module("tests.tools.lab"), True),
     "histories": Tool("Write the incidents and alerts of the kept recordings.", _module("tests.tools.histories")),

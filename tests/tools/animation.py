@@ -29,8 +29,8 @@ from helios_desktop.qt.style.theme import DARK, load_fonts
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
-from tests.qt import user
-from tests.qt.graphs.driver import place
+from tests.support.qt import user
+from tests.support.qt.graphs import place
 from tests.support.waiting import until
 from tests.tools.pictures import highest_peak
 

@@ -3,10 +3,10 @@
 from pathlib import Path
 from typing import Final
 
-from tests.tools.judging.statements import History
-from tests.tools.lab import replay
-from tests.tools.lab.history_judge import truth_lines
-from tests.tools.sequences import recording
+from tests.replays.judging.statements import History
+from tests.replays.lab import replay
+from tests.replays.lab.history_judge import truth_lines
+from tests.replays.sequences import recording
 
 CHANGED: Final = "the history has changed: run `python -m tests.tools histories`, and review the difference"
 

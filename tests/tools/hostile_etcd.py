@@ -31,7 +31,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.plugins import register_plugins
 from helios_system.tasks import in_background
-from tests.etcd.live.hostile_member import ATTACKS, METRICS, Asked, honest, serving
+from tests.support.etcd.hostile_member import ATTACKS, METRICS, Asked, honest, serving
 
 MAX_LAG_S: Final = 0.5
 MAX_GROWTH_MIB: Final = 100

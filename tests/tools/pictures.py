@@ -33,17 +33,17 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Slow, Start, Stop
 from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS
-from tests.qt import user
-from tests.qt.simulated import SimulatedFake
+from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.captured_cluster import GATEWAYS, replay
 from tests.support.etcd.captures import START_NS as ETCD_START_NS
 from tests.support.etcd.captures import observations
 from tests.support.fakes import NS, START_S, FakeCluster, FakeDemo, FakeHost
 from tests.support.fold_driver import START_S as CAPTURED_S
+from tests.support.qt import user
+from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.recordings import written
 from tests.support.waiting import until
 from tests.support.window import main_window
-from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.small_png import save_small
 from tests.tools.terminal_picture import terminal_picture
 
@@ -65,7 +65,7 @@ def follower() -> FakeCluster:
 
 async def election(_folder: Path) -> FakeCluster:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(110)
     await made.fault(Stop(made.leader))
     await made.run(35)
@@ -74,7 +74,7 @@ async def election(_folder: Path) -> FakeCluster:
 
 async def tutorial(folder: Path, *, stops_leader: bool = False) -> FakeCluster:
     """The demo with its journal and its history: a leader that was stopped, and a latency spike."""
-    made = SimulatedFake(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
+    made = FakeDemoCluster(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
     await made.run(30)
     first = made.leader
     for fault, seconds in ((Stop(first), 25), (Start(first), 45), (Slow(200, first), 20), (Slow(0, first), 50)):
@@ -121,7 +121,7 @@ async def _open_recorder(folder: Path) -> JournalAppender:
 
 async def no_quorum(_folder: Path) -> FakeCluster:
     """Two of three are stopped."""
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(100)
     first, second = [node for node in made.cluster.members() if node != made.leader]
     await made.fault(Stop(first))
@@ -133,7 +133,7 @@ async def no_quorum(_folder: Path) -> FakeCluster:
 
 async def cut_off(_folder: Path) -> FakeCluster:
     """The leader no longer reaches the others, which elect a new one."""
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(100)
     await made.fault(Partition((made.leader,)))
     await made.run(40)

@@ -31,13 +31,13 @@ from helios_desktop.core.timeline.hindsight import hindsight
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import NS
+from tests.replays.lab.replay import read_observations, read_run
+from tests.replays.sequences.recording import read_recording
 from tests.support.etcd import captures
 from tests.support.files import FIXTURES
 from tests.support.fold_driver import captured
 from tests.support.real_faults import real_fault
 from tests.support.timelines import journal_of
-from tests.tools.lab.replay import read_observations, read_run
-from tests.tools.sequences.recording import read_recording
 
 _RECORDINGS: Final = (
     "captures/*.jsonl",

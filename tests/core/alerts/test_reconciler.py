@@ -25,7 +25,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_protocol.timestamps import NS
 from tests.core.alerts.monitored_cluster import ClusterWithMonitor
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 
 SETTINGS, WEBHOOK = AlertSettings(webhook="http://127.0.0.1:1/"), AlertChannel.WEBHOOK
 ONCE = ["active", "resolved"]

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.model.compression import compress, decompress
 from tests.core.cluster.checkpoints import packed
-from tests.tools.lab.replay import RECORDINGS, read_run
+from tests.replays.lab.replay import RECORDINGS, read_run
 
 
 def test_etcd_is_judged_the_same_although_all_other_fields_have_changed() -> None:

@@ -23,12 +23,12 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_protocol.timestamps import NS
+from tests.replays.simulation.sequence import SequenceRun, random_setup
 from tests.support.examples import IS_FUZZING
 from tests.support.files import FIXTURES
 from tests.support.fold_driver import THREE, FoldDriver, latency, peer
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES, message_text
-from tests.tools.truth.sequence import SequenceRun, random_setup
 
 START_NS = 1_800_000_000 * NS
 SCALE = 20 if IS_FUZZING else 1

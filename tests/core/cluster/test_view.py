@@ -1,4 +1,4 @@
-"""The health of the cluster. tests/tools/truth checks it against random faults."""
+"""The health of the cluster. tests/replays/simulation checks it against random faults."""
 
 import pytest
 

@@ -8,9 +8,9 @@ from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import (
     Kind,
 )
+from tests.replays.lab.replay import SUFFIX, replay
+from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.real_faults import real_fault
-from tests.tools.lab.replay import SUFFIX, replay
-from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 
 def states(name: str) -> list[ClusterState]:

@@ -20,9 +20,9 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import format_timestamp
 from tests.core.timeline.streams import STREAMS, played
+from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.examples import examples
 from tests.support.timelines import journal_of, rows_of
-from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 
 def lines_of(recording: Path, file_format: Format, query: Query) -> list[str]:

@@ -14,8 +14,8 @@ from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.timeline.row import Query
 from helios_desktop.core.timeline.timeline import LiveUpdate
 from helios_protocol.endpoints import RestCall
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live
-from tests.support.polled_cluster import PolledCluster
 from tests.support.reports import record
 
 
@@ -46,7 +46,7 @@ def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> No
 
 
 def test_polled_member_has_neither_pushed_messages_nor_rest() -> None:
-    line = quality_lines(PolledCluster(calm_s=1).state)[0]
+    line = quality_lines(FakeEtcdCluster(calm_s=1).state)[0]
     assert "pushed" not in line
     assert "REST" not in line
 

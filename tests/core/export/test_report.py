@@ -24,14 +24,14 @@ from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_desktop.etcd.rules import procedures
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.cancelling import cancelled_if
 from tests.support.etcd.captures import observations as etcd_observations
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.etcd.polled import without_metrics
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
-from tests.support.polled_cluster import PolledCluster
 from tests.support.reports import Element, record, record_with_a_hole, report, section, sentences
 from tests.support.timelines import rows_of
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 SECTIONS = ["What happened", "Impact on writes", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
@@ -125,7 +125,7 @@ def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
 
 
 def test_step_that_changes_etcd_is_a_link(tmp_path: Path) -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",))
     cluster.run(10)
     page = report(record(tmp_path / "full.helios", cluster.observations))
@@ -404,13 +404,13 @@ def test_snapshots_give_way_first_if_there_are_too_many_events(
 
 @pytest.mark.slow
 def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path: Path) -> None:
-    cluster = PolledCluster(calm_s=4)
+    cluster = FakeEtcdCluster(calm_s=4)
     cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(8)
     cluster.change("b", started_s=12)
     cluster.connect("b")
     cluster.run(4)
-    later = PolledCluster(calm_s=4)
+    later = FakeEtcdCluster(calm_s=4)
     later.connect("c", Phase.BACKOFF, Cause.REFUSED)
     later.run(8)
     again = [replace(seen, received_ns=seen.received_ns + 600 * NS) for seen in later.observations]

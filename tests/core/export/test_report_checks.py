@@ -29,11 +29,11 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Capabilities, ListedMember, Role
 from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.etcd.live.metrics import FIELDS
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.etcd.real_logs import real_lines
 from tests.support.fold_driver import NS, START_S, FoldDriver, three_live
-from tests.support.polled_cluster import PolledCluster
 from tests.support.reports import Element, record, report, section
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def findings(page: Element) -> dict[str, str]:
@@ -200,7 +200,7 @@ def test_worst_measurements_name_their_members() -> None:
 
 
 def test_check_needs_the_data_of_every_member() -> None:
-    cluster = PolledCluster(calm_s=2)
+    cluster = FakeEtcdCluster(calm_s=2)
     is_checked = []
     for name in "abc":
         cluster.present_certificate(name, 300)

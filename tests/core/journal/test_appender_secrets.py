@@ -20,8 +20,8 @@ from helios_desktop.core.system.log_file import logging_to
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_protocol.endpoints import LoginAnswer
 from tests.core.journal.life import CREATED_NS
+from tests.support.go_gateway.gateway import FakeGoGateway
 from tests.support.monitors import MonitorLog, recording_to
-from tests.tools.go_gateway.gateway import RealGateway
 
 WRONG_PASSWORD: Final = "quite-wrong-7316"
 
@@ -91,7 +91,7 @@ async def test_no_secret_of_the_demo_gateway_is_recorded(tmp_path: Path, secrets
 async def test_no_secret_of_captured_sessions_is_recorded(tmp_path: Path, secrets: list[str]) -> None:
     journal = tmp_path / "real.journal"
     async with AsyncExitStack() as running:
-        gateways = [await running.enter_async_context(RealGateway(cadence_s=0.05)) for _ in range(2)]
+        gateways = [await running.enter_async_context(FakeGoGateway(cadence_s=0.05)) for _ in range(2)]
         addresses = tuple(parse_address(gateway.url) for gateway in gateways)
         async with recorded(journal, ClusterConfig("Real", addresses, Credentials("admin", "admin123"))) as session:
             await session.until(lambda: session.times_in(Phase.LIVE) >= 2 and session.frames() > 10)
@@ -108,7 +108,7 @@ async def test_no_secret_of_captured_sessions_is_recorded(tmp_path: Path, secret
 
 
 async def test_rejected_password_and_token_are_not_recorded(tmp_path: Path) -> None:
-    async with RealGateway() as gateway:
+    async with FakeGoGateway() as gateway:
         address = parse_address(gateway.url)
         given = gateway.accounts.make_token("viewer")
         for name, credentials in (

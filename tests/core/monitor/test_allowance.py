@@ -38,9 +38,9 @@ from helios_desktop.etcd.live import MEMBERS
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
 from helios_protocol.timestamps import MINUTE_NS, NS
 from helios_system.tasks import in_background
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.benchmarks.store_server import guide_message
 from tests.tools.benchmarks.window import RATE_HZ
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 FIRST: Final = "127.0.0.1:1"
 HEADER: Final = {"member_id": "1", "cluster_id": "7"}

@@ -5,11 +5,11 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.tools.go_gateway.gateway import RealGateway
+from tests.support.go_gateway.gateway import FakeGoGateway
 
 
 async def test_a_refused_password_goes_to_no_other_server() -> None:
-    async with RealGateway() as first, RealGateway() as second:
+    async with FakeGoGateway() as first, FakeGoGateway() as second:
         down, *addresses = parse_addresses(f"127.0.0.1:1 {first.url} {second.url}")
         check = ClusterCheck(ClusterConfig("", (down, *addresses), Credentials("admin", "wrong")))
         await check.run()

@@ -24,10 +24,10 @@ from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support import guide_server
+from tests.support.go_gateway.answers import StubResponse, failure, success
+from tests.support.go_gateway.gateway import FakeGoGateway
+from tests.support.go_gateway.mode import Mode
 from tests.support.trust import trusting
-from tests.tools.go_gateway.answers import StubResponse, failure, success
-from tests.tools.go_gateway.gateway import RealGateway
-from tests.tools.go_gateway.mode import Mode
 
 ADMIN = Credentials("admin", "admin123")
 STATUS_PATH = "/admin/cluster/status"
@@ -72,7 +72,7 @@ def outcomes(results: dict[CheckStep, CheckResult]) -> str:
 
 
 async def checking(
-    gateway: RealGateway, *, watch_s: float = 0.3, status_within_s: float = 60.0
+    gateway: FakeGoGateway, *, watch_s: float = 0.3, status_within_s: float = 60.0
 ) -> AsyncGenerator[CheckResult, None]:
     """Yield the results as they arrive."""
     address = parse_address(gateway.url)
@@ -84,13 +84,13 @@ async def checking(
 
 
 @pytest.fixture
-async def gateway() -> AsyncIterator[RealGateway]:
-    async with RealGateway(cadence_s=0.05) as running:
+async def gateway() -> AsyncIterator[FakeGoGateway]:
+    async with FakeGoGateway(cadence_s=0.05) as running:
         yield running
 
 
 @pytest.mark.slow
-async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> None:
+async def test_healthy_go_gateway_passes_every_step(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url)
     assert outcomes(results) == ".s......"
     assert "127.0.0.1 is open" in results[CheckStep.ADDRESS].text
@@ -128,7 +128,7 @@ async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: p
     assert outcomes(results) == ".s......"
 
 
-async def test_wrong_password_fails_the_login_step(gateway: RealGateway) -> None:
+async def test_wrong_password_fails_the_login_step(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url, Credentials("admin", "not-the-password"))
     assert outcomes(results) == ".sFsssss"
     assert results[CheckStep.LOGIN].cause is Cause.BAD_CREDENTIALS
@@ -137,19 +137,19 @@ async def test_wrong_password_fails_the_login_step(gateway: RealGateway) -> None
     assert gateway.calls == ["POST /api/v1/auth/login 401"]
 
 
-async def test_password_is_tested_although_there_is_a_valid_token(gateway: RealGateway) -> None:
+async def test_password_is_tested_although_there_is_a_valid_token(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url, Credentials("admin", "not-the-password", gateway.accounts.make_token("admin")))
     assert results[CheckStep.LOGIN].cause is Cause.BAD_CREDENTIALS
 
 
-async def test_user_without_admin_role_fails_the_websocket_step(gateway: RealGateway) -> None:
+async def test_user_without_admin_role_fails_the_websocket_step(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url, Credentials("viewer", "viewer123"))
     assert outcomes(results) == ".s.Fssss"
     assert results[CheckStep.SOCKET].cause is Cause.NOT_ADMIN
 
 
 @pytest.mark.slow
-async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
+async def test_saved_login_path_is_tried_first(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url, login_path="/api/auth/login")
     assert results[CheckStep.LOGIN].text.endswith(" /api/v1/auth/login.")
     assert [call for call in gateway.calls if "login" in call] == [
@@ -159,7 +159,7 @@ async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
 
 
 @pytest.mark.slow
-async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: RealGateway) -> None:
+async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: FakeGoGateway) -> None:
     gateway.mode = Mode.HUB_OFF
     results = await checked(gateway.url, status_within_s=1.0)
     assert outcomes(results) == ".s..Fsss"
@@ -169,7 +169,7 @@ async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: RealGat
 
 @pytest.mark.parametrize("mode", [Mode.RAFT_OFF, Mode.RAFT_DISABLED])
 async def test_disabled_raft_is_reported_without_waiting_for_the_timeout(mode: Mode) -> None:
-    async with RealGateway(mode=mode) as gateway:
+    async with FakeGoGateway(mode=mode) as gateway:
         results = await checked(gateway.url)
     assert outcomes(results) == ".s..Fsss"
     assert results[CheckStep.STATUS].cause is Cause.RAFT_NOT_ENABLED
@@ -182,14 +182,14 @@ async def test_disabled_raft_is_reported_without_waiting_for_the_timeout(mode: M
     [(success({"node_id": "node1"}), Cause.STATUS_BY_REST), (failure(500, "something else"), Cause.NO_STATUS)],
 )
 async def test_missing_status_has_the_cause_found_over_rest(status: StubResponse, cause: Cause) -> None:
-    async with RealGateway(mode=Mode.RAFT_DISABLED) as gateway:
+    async with FakeGoGateway(mode=Mode.RAFT_DISABLED) as gateway:
         gateway.rest[STATUS_PATH] = status
         results = await checked(gateway.url, status_within_s=1.0)
     assert outcomes(results) == ".s..Fsss"
     assert results[CheckStep.STATUS].cause is cause
 
 
-async def test_gateway_plugin_that_blocks_websockets_is_reported(gateway: RealGateway) -> None:
+async def test_gateway_plugin_that_blocks_websockets_is_reported(gateway: FakeGoGateway) -> None:
     gateway.mode = Mode.PLUGIN
     results = await checked(gateway.url)
     assert outcomes(results) == ".s.Fssss"
@@ -208,7 +208,7 @@ async def test_gateway_plugin_that_blocks_websockets_is_reported(gateway: RealGa
     ],
 )
 async def test_proxy_that_blocks_websockets_is_reported(
-    gateway: RealGateway, mode: Mode, detail: str, monkeypatch: pytest.MonkeyPatch
+    gateway: FakeGoGateway, mode: Mode, detail: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(client, "REQUEST_TIMEOUT_S", 3.0)
     gateway.mode = mode
@@ -220,7 +220,7 @@ async def test_proxy_that_blocks_websockets_is_reported(
 
 
 @pytest.mark.slow
-async def test_given_token_is_used_without_login(gateway: RealGateway) -> None:
+async def test_given_token_is_used_without_login(gateway: FakeGoGateway) -> None:
     token = gateway.accounts.make_token("admin")
     results = await checked(gateway.url, Credentials(token=token))
     assert outcomes(results) == ".s......"
@@ -232,7 +232,7 @@ async def test_given_token_is_used_without_login(gateway: RealGateway) -> None:
     assert results[CheckStep.SOCKET].cause is Cause.BAD_CREDENTIALS
 
 
-async def test_expired_jwt_is_a_warning(gateway: RealGateway) -> None:
+async def test_expired_jwt_is_a_warning(gateway: FakeGoGateway) -> None:
     claims = base64.urlsafe_b64encode(json.dumps({"exp": time.time() - 3600}).encode()).rstrip(b"=").decode()
     results = await checked(gateway.url, Credentials(token=f"header.{claims}.signature"))
     assert results[CheckStep.LOGIN].outcome is Outcome.NOTE
@@ -240,13 +240,13 @@ async def test_expired_jwt_is_a_warning(gateway: RealGateway) -> None:
     assert results[CheckStep.SOCKET].cause is Cause.BAD_CREDENTIALS
 
 
-async def test_missing_credentials_are_reported(gateway: RealGateway) -> None:
+async def test_missing_credentials_are_reported(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url, Credentials())
     assert outcomes(results) == ".s.Fssss"
     assert "requires a login" in results[CheckStep.SOCKET].text
 
 
-async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:
+async def test_clock_skew_is_a_warning(gateway: FakeGoGateway) -> None:
     address = parse_address(gateway.url)
     config = ClusterConfig("Test", (address,), ADMIN)
     late_ns = 95 * 1_000_000_000
@@ -259,7 +259,7 @@ async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:
     assert results[CheckStep.KINDS].outcome is Outcome.SKIPPED
 
 
-async def test_gateway_that_stops_during_the_check_is_reported(gateway: RealGateway) -> None:
+async def test_gateway_that_stops_during_the_check_is_reported(gateway: FakeGoGateway) -> None:
     results = {}
     async for result in checking(gateway, watch_s=20.0):
         results[result.step] = result
@@ -272,7 +272,7 @@ async def test_gateway_that_stops_during_the_check_is_reported(gateway: RealGate
 
 
 async def test_websocket_closed_before_the_first_status_is_reported() -> None:
-    async with RealGateway(first_status_s=20.0) as gateway:
+    async with FakeGoGateway(first_status_s=20.0) as gateway:
         results = {}
         async for result in checking(gateway, status_within_s=20.0):
             results[result.step] = result
@@ -285,7 +285,7 @@ async def test_websocket_closed_before_the_first_status_is_reported() -> None:
 @pytest.mark.slow
 async def test_closing_the_check_closes_its_websocket_safely() -> None:
     """The stub crashes if a socket is closed before its first message, which fails this test."""
-    async with RealGateway(first_status_s=20.0) as gateway:
+    async with FakeGoGateway(first_status_s=20.0) as gateway:
         async with aclosing(checking(gateway)) as results:
             async for result in results:
                 if result.step is CheckStep.SOCKET:
@@ -297,7 +297,7 @@ async def test_closing_the_check_closes_its_websocket_safely() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", [Mode.SUCCESS, Mode.HUB_OFF])
 async def test_cancelled_check_leaves_no_connection_open(mode: Mode) -> None:
-    async with RealGateway(mode=mode, first_status_s=0.3) as gateway:
+    async with FakeGoGateway(mode=mode, first_status_s=0.3) as gateway:
         await checked(gateway.url, status_within_s=1.0)
         for calls in range(1, 3):
             gateway.calls.clear()
@@ -323,7 +323,7 @@ async def test_unknown_host_is_reported() -> None:
     assert results[CheckStep.ADDRESS].cause is Cause.UNKNOWN_HOST
 
 
-async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch, gateway: RealGateway) -> None:
+async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch, gateway: FakeGoGateway) -> None:
     monkeypatch.setattr("helios_desktop.core.sources.net.address.Address.is_loopback", False)
     results = await checked(gateway.url)
     assert outcomes(results) == ".sFsssss"
@@ -332,13 +332,13 @@ async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch,
 
 
 @asynccontextmanager
-async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[RealGateway, Tls]]:
+async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[FakeGoGateway, Tls]]:
     """Yield a gateway with TLS, and settings that trust its certificate."""
     authority = trustme.CA()
     serving = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     expires = datetime.now(UTC) + timedelta(days=days, hours=1)
     authority.issue_cert("127.0.0.1", common_name="gw-7", not_after=expires).configure_cert(serving)
-    async with RealGateway(tls=serving, cadence_s=0.05) as gateway:
+    async with FakeGoGateway(tls=serving, cadence_s=0.05) as gateway:
         yield gateway, trusting(authority)
 
 
@@ -370,7 +370,7 @@ async def test_certificate_of_unknown_authority_is_not_trusted() -> None:
         assert gateway.calls == []
 
 
-async def test_https_to_a_plain_http_port_fails_the_tls_step(gateway: RealGateway) -> None:
+async def test_https_to_a_plain_http_port_fails_the_tls_step(gateway: FakeGoGateway) -> None:
     results = await checked(gateway.url.replace("http", "https"))
     assert outcomes(results) == ".Fssssss"
     assert "does not use TLS" in results[CheckStep.TLS].text

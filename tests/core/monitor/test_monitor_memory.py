@@ -19,8 +19,8 @@ from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.timestamps import NS
+from tests.replays.simulation.gateway import START_NS
 from tests.tools.benchmarks.day import of_etcd
-from tests.tools.truth.gateway import START_NS
 
 pytestmark = pytest.mark.slow
 

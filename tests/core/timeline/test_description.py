@@ -17,12 +17,12 @@ from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.wording import check_wording
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.replays.lab.truth import Truth, gaps
+from tests.replays.simulation.faults import CAUSES
+from tests.replays.simulation.run import ALL_GATEWAYS, Run, Scenario
 from tests.support.incidents import incident_of
 from tests.tools.lab.catalogue import FAULTS
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
-from tests.tools.lab.truth import Truth, gaps
-from tests.tools.truth.faults import CAUSES
-from tests.tools.truth.run import ALL_GATEWAYS, Run, Scenario
 
 
 @cache

@@ -19,8 +19,8 @@ from helios_desktop.demo.past import SimulatedPast
 from helios_desktop.qt.status.card_text import cards_of
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_protocol.timestamps import NS
-from tests.tools.sequences.recording import RECORDINGS, read_recording
-from tests.tools.truth.sequence import SequenceRun, random_setup
+from tests.replays.sequences.recording import RECORDINGS, read_recording
+from tests.replays.simulation.sequence import SequenceRun, random_setup
 
 pytestmark = pytest.mark.slow
 

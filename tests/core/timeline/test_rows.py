@@ -26,11 +26,11 @@ from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.demo import Demo
 from tests.core.journal.life import record
+from tests.replays.sequences.recording import RECORDINGS, read_recording
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.etcd.real_logs import whole_history
 from tests.support.fold_driver import THREE, FoldDriver, three_live
-from tests.support.polled_cluster import PolledCluster
 from tests.support.timelines import followed, journal_of, recorded, rows_of
-from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 
 def row_texts(timeline: Timeline, *kinds: RowKind) -> list[str]:
@@ -144,7 +144,7 @@ def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed
 
 
 def test_row_names_the_leader_also_in_the_middle_of_its_sentence() -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", syncs=0, commits=False, pending=3)
     cluster.run(8)
     (row,) = rows_of(followed(cluster.observations), Query(frozenset({RowKind.FAULTS})))

@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 
 from tests.e2e.attacks.wire import UPGRADE
-from tests.tools.go_gateway.gateway import RealGateway
+from tests.support.go_gateway.gateway import FakeGoGateway
 
 UNKNOWN_TOKEN = "0" * 64
 
@@ -19,12 +19,12 @@ def loaded(path: Path) -> Any:
 
 
 @pytest.fixture
-async def gateway() -> AsyncIterator[RealGateway]:
-    async with RealGateway() as running:
+async def gateway() -> AsyncIterator[FakeGoGateway]:
+    async with FakeGoGateway() as running:
         yield running
 
 
-async def ask(gateway: RealGateway, method: str, path: str, token: str = "", body: str = "") -> tuple[int, str, str]:
+async def ask(gateway: FakeGoGateway, method: str, path: str, token: str = "", body: str = "") -> tuple[int, str, str]:
     """Return status, content type and body."""
     headers = (UPGRADE if path.startswith("/ws/") else {}) | ({"Authorization": token} if token else {})
     async with (
@@ -34,10 +34,10 @@ async def ask(gateway: RealGateway, method: str, path: str, token: str = "", bod
         return response.status, response.headers.get("Content-Type", ""), await response.text()
 
 
-async def test_handshake_failures_match_the_captures(gateway: RealGateway, captures: Path) -> None:
+async def test_handshake_failures_match_the_captures(gateway: FakeGoGateway, captures: Path) -> None:
     good = gateway.accounts.make_token("admin")
     of_viewer = gateway.accounts.make_token("viewer")
-    foreign = RealGateway().accounts.make_token("admin")
+    foreign = FakeGoGateway().accounts.make_token("admin")
     there = {entry["case"]: entry for entry in loaded(captures / "handshake_failures.json")}
     for case, query, token in (
         ("no_token", "", ""),
@@ -52,7 +52,7 @@ async def test_handshake_failures_match_the_captures(gateway: RealGateway, captu
         assert (status, body) == (int(there[case]["status_line"].split()[1]), there[case]["body"]), case
 
 
-async def test_login_responses_match_the_captures(gateway: RealGateway, captures: Path) -> None:
+async def test_login_responses_match_the_captures(gateway: FakeGoGateway, captures: Path) -> None:
     there = loaded(captures / "rest_auth.json")
     login = "/api/v1/auth/login"
     for case, method, path, body in (
@@ -73,7 +73,7 @@ async def test_login_responses_match_the_captures(gateway: RealGateway, captures
 
 
 @pytest.mark.parametrize("name", ["rest_leader.json", "rest_follower.json"])
-async def test_rest_responses_match_the_captures(gateway: RealGateway, captures: Path, name: str) -> None:
+async def test_rest_responses_match_the_captures(gateway: FakeGoGateway, captures: Path, name: str) -> None:
     gateway.script_rest(captures / name)
     admin, viewer = (gateway.accounts.make_token(user) for user in ("admin", "viewer"))
     for call, there in loaded(captures / name).items():
@@ -88,7 +88,7 @@ async def test_rest_responses_match_the_captures(gateway: RealGateway, captures:
 
 
 async def test_stub_crashes_if_a_client_disconnects_before_the_first_message() -> None:
-    gateway = RealGateway(first_status_s=60.0)
+    gateway = FakeGoGateway(first_status_s=60.0)
     await gateway.start()
     headers = {"Authorization": gateway.accounts.make_token("admin")}
     async with aiohttp.ClientSession(gateway.url) as http, http.ws_connect("/ws/cluster", headers=headers):

@@ -21,8 +21,8 @@ from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.session import EtcdSession
 from helios_desktop.plugins import register_plugins
 from helios_protocol.timestamps import NS
-from tests.e2e.etcd.network import DROPPED
 from tests.support.etcd.cluster import Cluster, EtcdError, EtcdMember
+from tests.support.etcd.network import DROPPED
 
 FOLDER: Final = Path(__file__).parents[2] / "fixtures/etcd"
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.etcd.logs import leaderships, parse_logs, was_right
+from tests.support.etcd.logs import leaderships, parse_logs, was_right
 from tests.support.files import FIXTURES
 
 pytestmark = pytest.mark.real_server

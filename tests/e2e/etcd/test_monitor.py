@@ -19,13 +19,13 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_protocol.timestamps import NS
-from tests.e2e.etcd.logs import was_right
-from tests.e2e.etcd.network import DROPPED
+from tests.replays.simulation.actual import UNKNOWN
+from tests.replays.simulation.run import statements as all_statements
 from tests.support.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember
+from tests.support.etcd.logs import was_right
+from tests.support.etcd.network import DROPPED
 from tests.support.programs import missing, skip_unless_ci
 from tests.support.waiting import until
-from tests.tools.truth.actual import UNKNOWN
-from tests.tools.truth.run import statements as all_statements
 
 pytestmark = pytest.mark.real_server
 

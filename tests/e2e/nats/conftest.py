@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.nats.gateways import NatsServer
+from tests.support.nats.processes import NatsServer
 from tests.support.programs import find_server, missing, skip_unless_ci
 
 

@@ -8,7 +8,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.service.recorder.nats.access import NatsAccess
 from helios_desktop.service.recorder.nats.coordinator import Coordinator
 from helios_system.tasks import in_background
-from tests.e2e.nats.gateways import NatsServer
+from tests.support.nats.processes import NatsServer
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server

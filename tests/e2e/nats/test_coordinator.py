@@ -37,7 +37,7 @@ from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_system.tasks import in_background
-from tests.e2e.nats.gateways import NATS_SERVER, NatsServer
+from tests.support.nats.processes import NATS_SERVER, NatsServer
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server

@@ -25,7 +25,7 @@ from helios_desktop.service.recorder.nats.client import NatsConnection
 from helios_desktop.service.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
-from tests.e2e.nats.gateways import NatsServer
+from tests.support.nats.processes import NatsServer
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.real_server

@@ -19,16 +19,16 @@ from helios_desktop.etcd.distributions import DISTRIBUTIONS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.storage import space
 from helios_protocol.timestamps import NS
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import three_live
 from tests.support.incidents import steps_for
-from tests.support.polled_cluster import PolledCluster
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [(), ("b",), ("a", "gone")])
 def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> None:
-    found = steps_for(cause, nodes, PolledCluster(calm_s=1).state)
+    found = steps_for(cause, nodes, FakeEtcdCluster(calm_s=1).state)
     assert found
     assert not any("{" in step.what + step.why for step in found)
 
@@ -63,7 +63,7 @@ def test_commands_only_read() -> None:
 
 
 def test_step_that_changes_etcd_links_to_its_instructions() -> None:
-    (step,) = steps_for("caught_up", ["b"], PolledCluster(calm_s=1).state)
+    (step,) = steps_for("caught_up", ["b"], FakeEtcdCluster(calm_s=1).state)
     assert step.what == "Promote b."
     assert step.command == ""
     assert step.link == procedures.CHANGE_MEMBERS
@@ -81,13 +81,13 @@ def test_each_procedure_has_instructions(procedure: Procedure) -> None:
 
 
 def test_after_data_loss_the_earlier_backups_are_kept() -> None:
-    first = steps_for("data_lost", "abc", PolledCluster(calm_s=1).state)[0]
+    first = steps_for("data_lost", "abc", FakeEtcdCluster(calm_s=1).state)[0]
     assert first.what.startswith("Keep all earlier backups") is True
     assert first.command == ""
 
 
 def test_replacing_a_member_defers_to_its_distribution() -> None:
-    last = steps_for("damaged_wal", ["c"], PolledCluster(calm_s=1).state)[-1]
+    last = steps_for("damaged_wal", ["c"], FakeEtcdCluster(calm_s=1).state)[-1]
     assert ("k3s" in last.why) is True
     assert last.command == ""
     assert last.link == procedures.REPLACE_MEMBER
@@ -95,7 +95,7 @@ def test_replacing_a_member_defers_to_its_distribution() -> None:
 
 def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1", layout: str = "") -> list[str]:
     """Return the commands of all rules for a checkpoint whose author has chosen these values."""
-    state = PolledCluster(calm_s=1).state
+    state = FakeEtcdCluster(calm_s=1).state
     observers = {
         name: replace(observer, capabilities=replace(observer.capabilities, tool=tool, layout=layout))
         for name, observer in state.observers.items()
@@ -140,25 +140,25 @@ def test_wildcard_address_is_no_machine() -> None:
 
 @pytest.mark.parametrize(("host", "command"), [("x", "tracepath x"), ("x;reboot", ""), ("-f", ""), ("x\x1b[2K", "")])
 def test_address_from_a_server_cannot_change_a_command(host: str, command: str) -> None:
-    state = PolledCluster(calm_s=1).state
+    state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
     assert steps_for("packet_loss", ["b"], state)[-1].command == command
 
 
 def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() -> None:
-    state = PolledCluster(calm_s=1).state
+    state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
     assert "-connect 10.0.0.2:2379 " in steps_for("certificate", ["b"], state)[0].command
 
 
 def test_machine_is_named_by_its_member_too() -> None:
-    state = PolledCluster(calm_s=1).state
+    state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
     assert "Check whether b (10.0.0.2) responds," in [step.what for step in steps_for("frozen", ["b"], state)]
 
 
 def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds() -> None:
-    cluster = PolledCluster(calm_s=1)
+    cluster = FakeEtcdCluster(calm_s=1)
     for name in "abc":
         cluster.connect(name, tool=ToolAccess({"endpoints": f"https://{name}:1", "cacert": "/my ca.crt", "eval": "x"}))
     cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
@@ -169,7 +169,7 @@ def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds(
 
 
 def test_etcdctl_runs_on_the_machine_that_has_the_key() -> None:
-    cluster = PolledCluster(1, calm_s=1)
+    cluster = FakeEtcdCluster(1, calm_s=1)
     options = {"endpoints": "https://a:1", "key": "/k"}
     settings = {"HostName": "10.0.0.2", "ProxyCommand": "x"}
     cluster.connect("a", tool=ToolAccess(options, "cp1", needs_sudo=True, ssh_settings=settings))
@@ -180,7 +180,7 @@ def test_etcdctl_runs_on_the_machine_that_has_the_key() -> None:
 
 def over_ssh(ca_file: str = "", own: str = "abc") -> ClusterState:
     """The user has named cp1, which is a's machine. A member that is not in `own` is reached through it."""
-    cluster = PolledCluster(calm_s=1)
+    cluster = FakeEtcdCluster(calm_s=1)
     for name in "abc":
         settings = {"ProxyJump": "gate"} | ({"HostName": f"peer-{name}"} if name in own and name != "a" else {})
         tool = ToolAccess({"cacert": ca_file}, "cp1", needs_sudo=True, ssh_settings=settings, is_own_host=name in own)
@@ -248,7 +248,7 @@ def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
 
 
 def test_steps_are_those_of_the_open_incidents() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     assert cluster_steps(cluster.state, str) == []
     cluster.change("b", cut="c")
     cluster.run(12)
@@ -258,7 +258,7 @@ def test_steps_are_those_of_the_open_incidents() -> None:
 
 
 def test_lost_quorum_says_how_many_members_must_come_back() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", leader="", commits=False)
     for name in "bc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
@@ -271,7 +271,7 @@ def test_lost_quorum_says_how_many_members_must_come_back() -> None:
     [("b.example.com", ["ssh", "b.example.com"]), ("$(x)", []), ("127.0.0.1", []), ("-f", [])],
 )
 def test_command_for_a_host_has_ssh_and_the_times_of_the_incident(host: str, before: list[str]) -> None:
-    state = PolledCluster(calm_s=1).state
+    state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
     command = "journalctl -u etcd -S '1970-01-01 01:00 UTC' -U '1970-01-01 01:04 UTC'"
     found = steps_for("stopped", ["b"], state, 3_790 * NS)[0].command

@@ -6,7 +6,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.etcd.live.members import MemberFinder
 from helios_desktop.etcd.live.responses import Member, MemberList
 from helios_desktop.etcd.live.routes.direct import DirectRoute
-from tests.etcd.live.hostile_member import Asked, honest, serving
+from tests.support.etcd.hostile_member import Asked, honest, serving
 
 
 async def test_no_address_is_tried_beyond_the_limit() -> None:

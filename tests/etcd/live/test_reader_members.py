@@ -5,11 +5,11 @@ import pytest
 from helios_desktop.core.model.health import Health
 from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, STATUS
 from tests.support.etcd.captures import state_at
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incident() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.more_members.append({"ID": "171", "name": "a", "clientURLs": ["http://d:1"]})
     cluster.run(2)
     assert cluster.state.health.leader == "a"
@@ -22,7 +22,7 @@ def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incid
 
 
 def test_learner_alone_does_not_know_the_members() -> None:
-    cluster = PolledCluster(1, calm_s=0)
+    cluster = FakeEtcdCluster(1, calm_s=0)
     status = {"header": {"member_id": "1"}, "leader": "2", "raftTerm": "2", "raftIndex": "5", "isLearner": True}
     cluster.respond("a", STATUS, {"took_ms": 1, "response": status})
     cluster.tick()
@@ -30,7 +30,7 @@ def test_learner_alone_does_not_know_the_members() -> None:
 
 
 def test_member_that_was_started_without_a_name_has_its_id() -> None:
-    cluster = PolledCluster(1, calm_s=0)
+    cluster = FakeEtcdCluster(1, calm_s=0)
     header = {"member_id": "1"}
     cluster.respond("a", MEMBER_LIST, {"header": header, "members": [{"ID": "1", "clientURLs": ["http://a:1"]}]})
     cluster.respond("a", STATUS, {"took_ms": 1, "response": {"header": header, "leader": "1", "raftTerm": "2"}})
@@ -46,7 +46,7 @@ def test_member_that_was_never_started_counts_for_the_quorum_unless_it_is_a_lear
 
 @pytest.mark.parametrize("value", [1e300, -5, float("nan"), "x"])
 def test_impossible_metrics_are_ignored(value: object) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.respond("a", METRICS, {"took_ms": 1, "values": {"etcd_mvcc_db_total_size_in_bytes": value}})
     cluster.run(2)
     assert cluster.state.health.level == Health.HEALTHY

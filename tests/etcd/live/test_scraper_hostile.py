@@ -16,7 +16,7 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.live.metrics import QUOTA
 from helios_desktop.etcd.live.routes.direct import DirectRoute
 from helios_desktop.etcd.live.scraper import MAX_METRICS_BYTES, Scraper
-from tests.etcd.live.hostile_member import ON_METRICS, Respond, honest, http, metrics_of, serving
+from tests.support.etcd.hostile_member import ON_METRICS, Respond, honest, http, metrics_of, serving
 
 
 @asynccontextmanager

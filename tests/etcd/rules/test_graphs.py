@@ -4,11 +4,11 @@ import pytest
 
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.etcd.live.metrics import FIELDS
-from tests.support.polled_cluster import QUOTA, PolledCluster
+from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 
 
 def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
-    cluster = PolledCluster(2, calm_s=0)
+    cluster = FakeEtcdCluster(2, calm_s=0)
     cluster.change("b", size=QUOTA // 4, syncs=6, measured={field.field: 1 for field in FIELDS.values()})
     cluster.run(6)
     found = {
@@ -23,7 +23,7 @@ def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
 
 @pytest.mark.slow
 def test_round_trips_of_the_leader_form_a_line_that_ends_when_the_link_is_cut() -> None:
-    cluster = PolledCluster(calm_s=4)
+    cluster = FakeEtcdCluster(calm_s=4)
     cluster.change("a", round_trip_ms=0.25)
     cluster.change("bc", round_trip_ms=9.0)
     cluster.run(60)

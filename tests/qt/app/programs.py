@@ -10,7 +10,7 @@ from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import click, opened
+from tests.support.qt.user import click, opened
 from tests.support.waiting import until
 
 

@@ -16,9 +16,9 @@ from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.alerts.faults import lose_leader, recover, wait
-from tests.qt.user import choose_action
-from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, FakeCluster, add_to_fleet, open_cluster
+from tests.support.qt.steps import arrived
+from tests.support.qt.user import choose_action
 from tests.support.recordings import journal, replay_of_copy
 from tests.support.waiting import until
 

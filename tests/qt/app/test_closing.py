@@ -11,10 +11,10 @@ from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import choose_action, click, press
-from tests.qt.window.steps import arrived
 from tests.support.fakes import FakeCluster, add_to_fleet, open_cluster
 from tests.support.fold_driver import STOPPED
+from tests.support.qt.steps import arrived
+from tests.support.qt.user import choose_action, click, press
 from tests.support.recordings import go_on, written
 from tests.support.waiting import until
 

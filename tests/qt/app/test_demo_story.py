@@ -6,9 +6,9 @@ from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_protocol.timestamps import NS
-from tests.qt.graphs.driver import drawn, samples
-from tests.qt.user import click
-from tests.qt.window.steps import arrived, click_time
+from tests.support.qt.graphs import drawn, samples
+from tests.support.qt.steps import arrived, click_time
+from tests.support.qt.user import click
 from tests.support.waiting import until
 
 

@@ -16,7 +16,7 @@ from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
-from tests.qt.user import choose_action, click, opened
+from tests.support.qt.user import choose_action, click, opened
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow

@@ -19,8 +19,8 @@ from helios_desktop.qt.subscriptions.toggles import TopicSwitch
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import Topic
 from tests.qt.app.programs import export, plain, timeline
-from tests.qt.user import choose, click, fill, opened, press
 from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
+from tests.support.qt.user import choose, click, fill, opened, press
 from tests.support.waiting import until
 
 

@@ -19,8 +19,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import Tasks
 from tests.qt.app.programs import program_in
-from tests.qt.user import click, fill, press
 from tests.support.guide_server import PASSWORD, USERNAME, guide_server
+from tests.support.qt.user import click, fill, press
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow

@@ -26,9 +26,9 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_protocol.timestamps import NS
-from tests.qt.user import choose_action, click, press
-from tests.qt.window.steps import arrived
 from tests.support.etcd.real_logs import REAL
+from tests.support.qt.steps import arrived
+from tests.support.qt.user import choose_action, click, press
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow

@@ -21,14 +21,14 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt import user
 from tests.qt.calibration import reference
 from tests.qt.calibration.reference import Entry, Log, Value, value_at
 from tests.qt.calibration.signals import LENGTH_S, NODES, PLANS, Plan, entries
-from tests.qt.graphs.driver import drawn, place, tip
-from tests.qt.window.steps import arrived, loaded
 from tests.support.examples import examples
 from tests.support.fakes import NS, START_S, FakeCluster, FakeHost, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn, place, tip
+from tests.support.qt.steps import arrived, loaded
 from tests.support.recordings import begin, written
 from tests.support.reports import report
 from tests.support.waiting import until

@@ -7,9 +7,9 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import state_of
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
 from tests.support.fakes import FakeCluster
+from tests.support.qt import user
 
 
 @pytest.mark.slow

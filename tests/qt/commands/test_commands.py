@@ -26,7 +26,7 @@ from helios_desktop.qt.commands.actions import (
     plain_title,
 )
 from helios_desktop.qt.commands.commands import MENUS, Commands, Menus, shown_keys
-from tests.qt import user
+from tests.support.qt import user
 
 LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
 REPLAY = ActionContext(is_watching=True, has_history=True)

@@ -7,9 +7,9 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.graphs.driver import latency_report
 from tests.support.fakes import FakeCluster, FakeDemo, show
+from tests.support.qt import user
+from tests.support.qt.graphs import latency_report
 from tests.support.waiting import until
 from tests.tools.gallery.stage import Stage, staged
 from tests.tools.gallery.states import STATES

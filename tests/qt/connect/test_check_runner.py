@@ -18,11 +18,11 @@ from helios_desktop.etcd.choices import SSH
 from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_system.tasks import Tasks
-from tests.qt import user
-from tests.qt.connect.checks import add_results
 from tests.support.fakes import FakeHost
+from tests.support.go_gateway.gateway import FakeGoGateway
+from tests.support.qt import user
+from tests.support.qt.connection_checks import add_results
 from tests.support.waiting import until
-from tests.tools.go_gateway.gateway import RealGateway
 
 
 class DialogDriver:
@@ -232,7 +232,7 @@ async def test_a_real_gateway_is_ready_and_shows_its_members(
 async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
     qapp: QApplication, host: FakeHost
 ) -> None:
-    async with RealGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
+    async with FakeGoGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
         driver = DialogDriver(host, run_check=ClusterCheck.run)
         driver.fill(gateway.url, ("admin", "admin123"))
         user.scroll_and_click(driver.test.button)

@@ -16,8 +16,8 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.connect.check_summary import CheckSummary, summarise
-from tests.qt.connect.checks import add_results
 from tests.support.fakes import FakeCluster
+from tests.support.qt.connection_checks import add_results
 
 
 def summary_of(addresses: str, step: CheckStep, failure: Failure, cert_file: str = "") -> CheckSummary:

@@ -5,7 +5,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.monitor.data_comparison import ComparisonResult
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_system.tasks import Tasks
-from tests.qt import user
+from tests.support.qt import user
 from tests.support.waiting import until
 
 

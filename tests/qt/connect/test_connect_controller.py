@@ -9,8 +9,8 @@ from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.navigator import Navigator
 from helios_system.tasks import Tasks
-from tests.qt.user import opened
 from tests.support.fakes import FakeHost
+from tests.support.qt.user import opened
 from tests.support.waiting import until
 
 

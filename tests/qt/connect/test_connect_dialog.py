@@ -18,9 +18,9 @@ from helios_desktop.etcd.choices import ETCD, SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
 from helios_system.tasks import Tasks
-from tests.qt import user
-from tests.qt.connect.checks import pass_all
 from tests.support.fakes import FakeHost
+from tests.support.qt import user
+from tests.support.qt.connection_checks import pass_all
 from tests.support.systems import HOME, NO_SUCH_FILE
 
 # The offscreen platform says so of every window whose size is fixed.

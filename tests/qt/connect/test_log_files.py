@@ -11,9 +11,9 @@ from helios_desktop.etcd.choices import ETCD
 from helios_desktop.etcd.logs import _COMMANDS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.user import opened
 from tests.support.fakes import FakeHost
+from tests.support.qt import user
+from tests.support.qt.user import opened
 from tests.support.systems import posix_shell
 from tests.support.waiting import until
 

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
 from helios_desktop.qt.widgets.dialogs import ModalDialog
-from tests.qt import user
+from tests.support.qt import user
 from tests.support.waiting import until
 
 PASSWORD = Question("cp1", "[sudo] password for ada:", is_secret=True)

@@ -11,10 +11,10 @@ from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.theme import DARK
-from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, fault_row, legend, place, run
 from tests.qt.graphs.sheet import filled, marked, row
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import NBSP, drawn, fault_row, legend, place, run
 from tests.support.recordings import written
 
 

@@ -12,10 +12,10 @@ from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt import user
-from tests.qt.graphs.driver import drawn, place
-from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn, place
+from tests.support.qt.steps import arrived
 from tests.support.recordings import go_on
 from tests.support.waiting import until
 

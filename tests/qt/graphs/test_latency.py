@@ -9,9 +9,9 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.view import ViewContext
 from helios_system.tasks import Tasks
-from tests.qt import user
-from tests.qt.graphs.driver import drawn, graph, latency_report, legend, run, samples
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn, graph, latency_report, legend, run, samples
 from tests.support.recordings import go_on
 
 

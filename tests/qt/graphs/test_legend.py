@@ -5,9 +5,9 @@ import pytest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt import user
-from tests.qt.graphs.driver import drawn, fault_row, graph, legend, place, run, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn, fault_row, graph, legend, place, run, tip
 from tests.support.recordings import go_on
 
 

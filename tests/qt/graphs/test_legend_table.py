@@ -20,8 +20,8 @@ from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
 from helios_desktop.qt.graphs.placed_graph import PlacedGraph
 from helios_desktop.qt.style.theme import DARK
-from tests.qt import user
 from tests.qt.graphs.sheet import SCALE, STYLE
+from tests.support.qt import user
 
 LONG = "a-member-with-a-name-that-is-much-too-long-for-any-legend"
 COLOURS = {"a": MemberColour("#ff0000", "#110000", "solid"), LONG: MemberColour("#00ff00", "#001100", "dotted")}

@@ -11,9 +11,9 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.placed_graph import NAME_GAP_PX
 from helios_desktop.qt.widgets.painting import measure_text
-from tests.qt import user
-from tests.qt.graphs.driver import drag, drawn, fault_row, graph, legend, place, run, stack, tip
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drag, drawn, fault_row, graph, legend, place, run, stack, tip
 
 
 @pytest.fixture(autouse=True)

@@ -32,11 +32,11 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_protocol.topics import Topic
 from helios_system.tasks import Tasks
-from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
-from tests.support.captured_cluster import RealCluster
+from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import NS, START_S, FakeCluster, show, view_of
 from tests.support.incidents import incident_of
+from tests.support.qt import user
+from tests.support.qt.graphs import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
 from tests.support.recordings import begin, go_on, written
 from tests.support.waiting import until
 from tests.tools import pictures
@@ -127,7 +127,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
 
 @pytest.mark.slow
 def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
-    cluster = RealCluster()
+    cluster = FakeGoCluster()
     cluster.open()
     cluster.run(20)
     show(view, cluster.fake.monitor)
@@ -148,7 +148,7 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
 def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
     panel: GraphsPanel, view: ViewContext
 ) -> None:
-    cluster = RealCluster()
+    cluster = FakeGoCluster()
     cluster.open()
     cluster.run(20)
     cluster.down, lost_s = frozenset({"node-1"}), cluster.fake.now_s

@@ -25,11 +25,11 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_system.tasks import Tasks
-from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run, stack
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import NBSP, drag, drawn, graph, place, reading, run, stack
 from tests.support.systems import sets_time_zone
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_range_follows_the_present_until_the_view_is_paused(

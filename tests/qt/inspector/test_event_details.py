@@ -17,9 +17,9 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_system.tasks import Tasks
-from tests.qt import user
-from tests.qt.simulated import SimulatedFake
 from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of
+from tests.support.qt import user
+from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.recordings import events_of, go_on
 from tests.support.waiting import until
 
@@ -61,7 +61,7 @@ def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: FakeCluster) ->
 
 @pytest.mark.slow
 async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(20)
     stopped = made.leader
     await made.fault(Stop(stopped))

@@ -17,13 +17,13 @@ from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDe
 from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Stop
-from tests.qt import user
 from tests.qt.rings import Ring
-from tests.qt.simulated import SimulatedFake
-from tests.support.captured_cluster import RealCluster
+from tests.support.captured_cluster import FakeGoCluster
+from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 from tests.support.etcd.polled import without_metrics
 from tests.support.fakes import NS, FakeCluster, show
-from tests.support.polled_cluster import QUOTA, PolledCluster
+from tests.support.qt import user
+from tests.support.qt.simulated import FakeDemoCluster
 
 pytestmark = pytest.mark.slow
 Explain = Callable[[FakeCluster], IncidentDetails]
@@ -42,9 +42,9 @@ async def explain(window: MainWindow) -> Explain:
 
 
 @pytest.fixture
-def cluster() -> RealCluster:
+def cluster() -> FakeGoCluster:
     """Return three real gateways, one node of which has stopped."""
-    made = RealCluster()
+    made = FakeGoCluster()
     made.open()
     made.run(20)
     made.down = frozenset({"node-2"})
@@ -53,7 +53,7 @@ def cluster() -> RealCluster:
     return made
 
 
-async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, cluster: RealCluster) -> None:
+async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, cluster: FakeGoCluster) -> None:
     page = explain(cluster.fake)
     health = cluster.fake.monitor.state.health
     assert page.title == health.headline == "node-2 is probably down"
@@ -63,7 +63,7 @@ async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, clu
 
 
 async def test_why_does_not_repeat_a_headline_that_has_a_detail(explain: Explain) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     fake = FakeCluster()
     cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=QUOTA)
     cluster.run(6)
@@ -75,14 +75,14 @@ async def test_why_does_not_repeat_a_headline_that_has_a_detail(explain: Explain
 
 
 async def test_report_that_a_member_is_stopped_is_quoted_once(explain: Explain) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(12)
     await made.fault(Stop(made.leader))
     await made.run(12)
     assert explain(made.fake).text.plain_text.count("reports that it is down") == 1
 
 
-async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) -> None:
+async def test_what_to_do_is_concrete(explain: Explain, cluster: FakeGoCluster) -> None:
     page = explain(cluster.fake)
     text = page.text.plain_text
     assert "Start node-2." in text
@@ -136,7 +136,7 @@ async def test_evidence_opens_the_raw_message_and_copies_it(explain: Explain, li
 
 
 async def test_split_brain_lists_who_claims_leadership(explain: Explain) -> None:
-    made = RealCluster()
+    made = FakeGoCluster()
     made.open()
     made.run(20)
     made.leaders = ("node-1", "node-3")
@@ -157,7 +157,7 @@ async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain:
 
 
 async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain: Explain) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(12)
     leader = made.leader
     await made.fault(Partition((leader,)))

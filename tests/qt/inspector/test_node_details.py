@@ -15,10 +15,10 @@ from helios_desktop.qt.inspector import node_details
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS
-from tests.qt import user
-from tests.support.captured_cluster import RealCluster
+from tests.support.captured_cluster import FakeGoCluster
 from tests.support.etcd.captures import START_NS, observations
 from tests.support.fakes import FakeCluster, strict_tasks, view_of
+from tests.support.qt import user
 from tests.support.waiting import until
 
 
@@ -39,7 +39,7 @@ def row(page: NodeDetails, name: str, count: int = 2) -> list[str]:
     return cells[place + 1 : place + 1 + count]
 
 
-def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     page = page_of(qtbot, cluster.fake, "node-1")
     assert page.title == "node-1"
     assert page.text.plain_text.startswith("node-1 responds to node-3.")
@@ -53,7 +53,7 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: RealCluster
     assert row(page, "Round trip, p50")[0].endswith("µs")
 
 
-def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-2"})
     cluster.lose("node-2", Cause.REFUSED)
     cluster.run(17)
@@ -67,7 +67,7 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     assert any("ago" in head for head in row(page, "Compared with the leader", 3))
 
 
-def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-1"})
     cluster.run(10)
     cluster.down = frozenset()
@@ -89,7 +89,7 @@ def test_dropped_messages_are_unknown_until_they_are_numbered(qtbot: QtBot, live
 
 
 def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:
-    cluster = RealCluster("node-3")
+    cluster = FakeGoCluster("node-3")
     cluster.open()
     cluster.run(8)
     page = page_of(qtbot, cluster.fake, "node-1")
@@ -97,14 +97,14 @@ def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:
     assert page.test.isHidden()
 
 
-def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_restarts_and_crashes_are_listed(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.answer("node-3", RestCall.UPTIME_HISTORY)
     page = page_of(qtbot, cluster.fake, "node-3")
     assert "2 restarts, 1 crash" in page.text.plain_text.splitlines()
     assert row(page, "2026-11-23 08:17:41 UTC", 1) == ["election term 1"]
 
 
-def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.leaders = ("node-1", "node-3")
     cluster.run(17)
     page = page_of(qtbot, cluster.fake, "node-1")
@@ -114,7 +114,7 @@ def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: Re
     assert conflict not in other.text.plain_text
 
 
-def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     page = page_of(qtbot, cluster.fake, "node-1")
     user.click(page.copy)
     assert QGuiApplication.clipboard().text() == "http://10.20.0.11:8443\n10.20.0.11:7000"
@@ -162,7 +162,7 @@ def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> Non
     assert row(page, "Member ID", 1) == [fake.monitor.state.members["n2"].member_id] != [""]
 
 
-def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     view = view_of(cluster.fake)
     page = NodeDetails(view, strict_tasks())
     qtbot.addWidget(page)

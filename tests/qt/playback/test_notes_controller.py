@@ -12,11 +12,11 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.graphs.driver import drawn
-from tests.qt.user import click, click_row, opened, press
-from tests.qt.window.steps import click_event
 from tests.support.fakes import FakeCluster, show
 from tests.support.files import notes_in
+from tests.support.qt.graphs import drawn
+from tests.support.qt.steps import click_event
+from tests.support.qt.user import click, click_row, opened, press
 from tests.support.recordings import events_of, journal
 from tests.support.waiting import until
 

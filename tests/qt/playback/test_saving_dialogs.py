@@ -23,9 +23,9 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.graphs.driver import drawn
-from tests.qt.user import answer, choose_action, click, opened, press
 from tests.support.fakes import NS, FakeCluster, show
+from tests.support.qt.graphs import drawn
+from tests.support.qt.user import answer, choose_action, click, opened, press
 from tests.support.waiting import until
 
 

@@ -20,7 +20,7 @@ from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
 from helios_system.tasks import Tasks
-from tests.qt import user
+from tests.support.qt import user
 from tests.support.waiting import until
 
 THEME, DAYS = ("window", "theme"), ("recording", "keep_days")

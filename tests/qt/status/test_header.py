@@ -27,9 +27,9 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from helios_protocol.timestamps import NS
-from tests.qt.simulated import SimulatedFake
-from tests.qt.user import click
 from tests.support.fakes import FakeCluster, FakeDemo, SpyMonitor, show
+from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.user import click
 from tests.support.recordings import begin, written
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
@@ -57,7 +57,7 @@ def go_on(fake: FakeCluster, seconds: int, *lost: str) -> None:
 
 @pytest.mark.slow
 async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(20)
     show(view, made.fake.monitor)
     follower = next(node for node in made.cluster.members() if node != made.leader)

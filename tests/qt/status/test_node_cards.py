@@ -18,9 +18,9 @@ from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.qt.rings import Ring
-from tests.qt.simulated import SimulatedFake
-from tests.qt.user import click
 from tests.support.fakes import FakeCluster, show, view_of
+from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.user import click
 from tests.support.recordings import NODES, begin, go_on
 
 
@@ -54,7 +54,7 @@ def test_leader_has_no_time_if_its_election_was_not_seen(
 async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     nodes: NodeCards, view: ViewContext, fault: type[Stop | Partition], state: str
 ) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(60)
     leader = made.leader
     await made.fault(Stop(leader) if fault is Stop else Partition((leader,)))
@@ -106,7 +106,7 @@ def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeCards, view: Vi
 
 
 def test_many_nodes_share_the_width_in_rows(nodes: NodeCards, view: ViewContext) -> None:
-    made = SimulatedFake(nodes=9)
+    made = FakeDemoCluster(nodes=9)
     show(view, made.fake.monitor)
     nodes.refresh()
     nodes.resize(nodes.width(), nodes.sizeHint().height())
@@ -134,7 +134,7 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
 
 
 async def test_uptime_of_the_old_process_is_not_shown_after_a_stop() -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(31)
     node = made.leader
     await made.fault(Stop(node))

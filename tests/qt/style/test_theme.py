@@ -8,8 +8,8 @@ from PySide6.QtWidgets import QApplication, QFileDialog, QLabel, QToolButton, QW
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, LIGHT, Theme, apply_colours, apply_style_sheet, ui_font
-from tests.qt import user
 from tests.qt.style.contrast import contrast
+from tests.support.qt import user
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=lambda theme: theme.name)

@@ -19,10 +19,10 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_gateway.simulation.engine.faults import Stop
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt.simulated import SimulatedFake
-from tests.qt.user import click, press
-from tests.support.captured_cluster import RealCluster
+from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, show, view_of
+from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.user import click, press
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
@@ -128,7 +128,7 @@ def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot,
 
 
 def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:
-    cluster = RealCluster("node-3")
+    cluster = FakeGoCluster("node-3")
     cluster.open()
     cluster.run(18)
     state = cluster.fake.monitor.state
@@ -141,7 +141,7 @@ def test_data_that_a_gateway_never_pushes_counts_as_arriving() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("topic", Topic)
 async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     monitor = made.fake.monitor
     await made.run(20)
     first = monitor.log.end
@@ -172,7 +172,7 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
 
 
 async def test_status_off_is_the_headline_and_a_fault_is_found_when_it_is_on_again(qtbot: QtBot) -> None:
-    made = SimulatedFake()
+    made = FakeDemoCluster()
     await made.run(10)
     leader = made.leader
     monitor = made.fake.monitor

@@ -36,9 +36,9 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.writing_dialog import default_path
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import played
-from tests.qt import user
 from tests.support.fakes import FakeCluster, show, strict_tasks
 from tests.support.journals import NS, scenario, write_journal
+from tests.support.qt import user
 from tests.support.systems import posix_files
 from tests.support.waiting import until
 

@@ -20,8 +20,8 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_system.portable import IS_WINDOWS
-from tests.qt import user
 from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
+from tests.support.qt import user
 from tests.support.recordings import NODES, go_on, written
 from tests.support.waiting import until
 

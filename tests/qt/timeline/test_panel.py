@@ -17,9 +17,9 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.row_delegate import fitted
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.window.steps import loaded
 from tests.support.fakes import NS, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.steps import loaded
 from tests.support.recordings import elect, go_on, replay_of_copy, written
 from tests.support.waiting import until
 

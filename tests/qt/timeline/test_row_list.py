@@ -24,8 +24,8 @@ from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
 from tests.core.timeline.periods import fault
-from tests.qt import user
 from tests.support.fakes import NS, START_S, FakeCluster, view_of
+from tests.support.qt import user
 
 WIDTH = 600
 

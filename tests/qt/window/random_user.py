@@ -11,8 +11,8 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QAbstractButton, QAbstractScrollArea, QApplication, QComboBox, QDialog, QMenu, QWidget
 
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.user import LEFT, NO_MODIFIER, RIGHT
+from tests.support.qt import user
+from tests.support.qt.user import LEFT, NO_MODIFIER, RIGHT
 
 _GRAPH_KEYS: Final = ("+", "-", "0", "Left", "Right", "Shift+Left", "Shift+Right")
 _LIST_KEYS: Final = ("Up", "Down", "Shift+Down", "PgUp", "PgDown", "Home", "End", "Ctrl+A", "Ctrl+C")

@@ -13,17 +13,17 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.graphs.sheet import column
-from tests.qt.simulated import SimulatedFake
-from tests.qt.user import choose_action, click, press
 from tests.qt.window.two_clusters import name
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
 from tests.support.fakes import FakeCluster, FakeHost
+from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.user import choose_action, click, press
 from tests.support.recordings import open_recorder
 
 
 async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:
     """Open a cluster that lost a follower."""
-    made = SimulatedFake(appender=appender)
+    made = FakeDemoCluster(appender=appender)
     await made.run(20)
     await made.fault(Stop(next(node for node in made.cluster.members() if node != made.leader)))
     await made.run(40)

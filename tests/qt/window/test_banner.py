@@ -18,10 +18,10 @@ from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
 from helios_protocol.json_codec import encode
-from tests.qt.user import click
-from tests.support.captured_cluster import GATEWAYS, RealCluster
+from tests.support.captured_cluster import GATEWAYS, FakeGoCluster
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of
 from tests.support.guide_server import EXAMPLES
+from tests.support.qt.user import click
 from tests.tools.pictures import follower
 
 
@@ -40,7 +40,7 @@ def test_healthy_cluster_has_no_banner(qtbot: QtBot, live: FakeCluster) -> None:
     assert banner_of(qtbot, live).isHidden()
 
 
-def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.lose("node-1", Cause.TIMEOUT)
     cluster.run(2)
     banner = banner_of(qtbot, cluster.fake)
@@ -52,7 +52,7 @@ def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: Re
     assert banner.isHidden()
 
 
-def test_unreachable_node_is_not_repeated_below_the_header(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_unreachable_node_is_not_repeated_below_the_header(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-2"})
     cluster.lose("node-2", Cause.REFUSED)
     cluster.run(17)
@@ -75,7 +75,7 @@ def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBo
     assert "Connection refused" in banner.text, "the headline is about the selected time now"
 
 
-def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.fake.phase(GATEWAYS["node-1"], Phase.REJECTED, Cause.BAD_CREDENTIALS)
     banner = banner_of(qtbot, cluster.fake)
     assert banner.sign_in.isHidden() is False
@@ -83,7 +83,7 @@ def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, clus
     assert "sign in again" in banner.text.lower()
 
 
-def test_details_can_be_copied(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_details_can_be_copied(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.lose("node-1", Cause.UNREACHABLE, detail="No route to host")
     banner = banner_of(qtbot, cluster.fake)
     click(banner.copy)
@@ -92,7 +92,7 @@ def test_details_can_be_copied(qtbot: QtBot, cluster: RealCluster) -> None:
 
 
 def test_blocked_websocket_is_explained_while_it_polls(qtbot: QtBot) -> None:
-    cluster = RealCluster("node-3")
+    cluster = FakeGoCluster("node-3")
     cluster.polled = frozenset({"node-3"})
     cluster.fake.phase(GATEWAYS["node-3"], Phase.CONNECTING)
     detail = "HTTP 426: Upgrade Required"
@@ -104,7 +104,7 @@ def test_blocked_websocket_is_explained_while_it_polls(qtbot: QtBot) -> None:
     assert detail in QGuiApplication.clipboard().text()
 
 
-def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster: RealCluster) -> None:
+def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.lose("node-1", Cause.TIMEOUT)
     banner = banner_of(qtbot, cluster.fake)
     text = banner.text
@@ -199,7 +199,7 @@ def test_numeric_id_is_not_looked_for_in_the_address() -> None:
     [(Phase.BACKOFF, Cause.TOO_MANY_LOGINS, []), (Phase.REJECTED, Cause.TLS, ["Reconnect now", "Sign in"])],
 )
 def test_only_what_can_help_is_offered(
-    qtbot: QtBot, cluster: RealCluster, phase: Phase, cause: Cause, buttons: list[str]
+    qtbot: QtBot, cluster: FakeGoCluster, phase: Phase, cause: Cause, buttons: list[str]
 ) -> None:
     cluster.fake.phase(GATEWAYS["node-1"], phase, cause)
     assert offered(banner_of(qtbot, cluster.fake)) == [*buttons, "Copy details"]

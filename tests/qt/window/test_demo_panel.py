@@ -8,8 +8,8 @@ from PySide6.QtGui import QGuiApplication
 
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
-from tests.qt.user import click
 from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks
+from tests.support.qt.user import click
 from tests.support.waiting import until
 
 

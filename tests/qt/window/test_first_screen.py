@@ -16,11 +16,11 @@ from helios_desktop.qt.widgets import announcements
 from helios_desktop.qt.widgets.labels import ElidedLabel
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.graphs.driver import drawn, latency_report, run
-from tests.qt.window.steps import arrived
 from tests.support.fakes import FakeCluster, show
 from tests.support.helios_days import Mood, record_days
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn, latency_report, run
+from tests.support.qt.steps import arrived
 from tests.support.waiting import until
 
 

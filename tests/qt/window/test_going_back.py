@@ -13,10 +13,10 @@ from helios_desktop.core.timeline.row import Query
 from helios_desktop.qt.navigator import SelectedTime
 from helios_desktop.qt.viewpoint import MIN_RANGE_S, Viewpoint, bounded
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.graphs.driver import drawn, place
-from tests.qt.window.steps import arrived, click_time, loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn, place
+from tests.support.qt.steps import arrived, click_time, loaded
 from tests.support.waiting import until
 
 

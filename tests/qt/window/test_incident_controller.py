@@ -15,11 +15,11 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
-from tests.qt.graphs.driver import drawn, place, tip
-from tests.qt.simulated import SimulatedFake
-from tests.qt.user import choose_action, click, click_link, links, opened, press
-from tests.qt.window.steps import arrived, click_event, loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt.graphs import drawn, place, tip
+from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.steps import arrived, click_event, loaded
+from tests.support.qt.user import choose_action, click, click_link, links, opened, press
 from tests.support.recordings import NODES, events_of, go_on, open_recorder, written
 from tests.support.waiting import until
 
@@ -34,9 +34,9 @@ async def window(hidden_window: MainWindow) -> AsyncIterator[MainWindow]:
         await live.close_recording()
 
 
-async def cut_off(path: Path | None) -> tuple[SimulatedFake, Incident]:
+async def cut_off(path: Path | None) -> tuple[FakeDemoCluster, Incident]:
     """Return a cluster whose leader has been partitioned for half a minute, and the open incident."""
-    made = SimulatedFake(appender=None if path is None else await open_recorder(path))
+    made = FakeDemoCluster(appender=None if path is None else await open_recorder(path))
     await made.run(15)
     await made.fault(Partition((made.leader,)))
     await made.run(30)
@@ -44,7 +44,7 @@ async def cut_off(path: Path | None) -> tuple[SimulatedFake, Incident]:
     return made, incident
 
 
-async def heal(made: SimulatedFake, seconds: int = 70) -> None:
+async def heal(made: FakeDemoCluster, seconds: int = 70) -> None:
     await made.fault(Heal())
     await made.run(seconds)
     assert not made.fake.monitor.state.open_incidents
@@ -63,7 +63,7 @@ async def visit(window: MainWindow, incident: Incident) -> None:
 
 
 @pytest.fixture
-async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
+async def past(window: MainWindow, tmp_path: Path) -> FakeDemoCluster:
     """Show a partition that is over. The request has its first version, as an alert does."""
     made, incident = await cut_off(tmp_path / "demo.journal")
     await heal(made)
@@ -75,7 +75,7 @@ async def past(window: MainWindow, tmp_path: Path) -> SimulatedFake:
     return made
 
 
-async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWindow, past: SimulatedFake) -> None:
+async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWindow, past: FakeDemoCluster) -> None:
     panels = window.panels
     description = window.view.description
     assert description is not None
@@ -220,7 +220,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
 
 
 @pytest.mark.slow
-async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWindow, past: SimulatedFake) -> None:
+async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWindow, past: FakeDemoCluster) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
     await past.fault(Stop(past.leader))
@@ -232,7 +232,7 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
 
 @pytest.mark.slow
 async def test_recording_opens_at_its_outage_and_not_at_a_later_fault(window: MainWindow, tmp_path: Path) -> None:
-    made = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
+    made = FakeDemoCluster(appender=await open_recorder(tmp_path / "demo.journal"))
     await made.run(15)
     for fault, seconds in ((Stop, 20), (Start, 70)):
         await made.fault(fault("node1"))

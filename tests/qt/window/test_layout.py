@@ -19,9 +19,9 @@ from helios_desktop.qt.window.layout import (
 )
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.graphs.driver import drawn
-from tests.qt.user import choose_action, click
 from tests.support.fakes import FakeCluster, show
+from tests.support.qt.graphs import drawn
+from tests.support.qt.user import choose_action, click
 from tests.support.recordings import go_on
 from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected

@@ -32,12 +32,12 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.connect.checks import pass_all
-from tests.qt.graphs.driver import stack
-from tests.qt.user import choose_action, click, fill, opened, press, turn_wheel
-from tests.qt.window.steps import arrived, loaded, manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.fold_driver import STOPPED
+from tests.support.qt.connection_checks import pass_all
+from tests.support.qt.graphs import stack
+from tests.support.qt.steps import arrived, loaded, manage
+from tests.support.qt.user import choose_action, click, fill, opened, press, turn_wheel
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.access import nameless

@@ -11,8 +11,8 @@ from PySide6.QtWidgets import QApplication, QDialog, QMessageBox, QSplitter
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import choose_action, press
 from tests.support.fakes import FakeCluster, show
+from tests.support.qt.user import choose_action, press
 from tests.support.waiting import until
 
 

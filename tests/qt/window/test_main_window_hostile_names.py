@@ -10,9 +10,9 @@ from PySide6.QtWidgets import QAbstractItemView, QLabel, QWidget
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.user import choose_action, click_row
-from tests.qt.window.steps import loaded
 from tests.support.fakes import FakeCluster, show
+from tests.support.qt.steps import loaded
+from tests.support.qt.user import choose_action, click_row
 
 PICTURE = "<img src='//host/share/a.png'>"
 NODES = [f"{PICTURE}{number}" for number in (1, 2, 3)]

@@ -13,7 +13,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.fixtures.journals.hostile import make
-from tests.qt.user import choose_action
+from tests.support.qt.user import choose_action
 from tests.support.reports import read_page, report
 from tests.support.waiting import until
 

@@ -8,8 +8,8 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
-from tests.qt.user import click
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, show
+from tests.support.qt.user import click
 from tests.support.recordings import journal, written
 
 

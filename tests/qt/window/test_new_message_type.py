@@ -43,7 +43,7 @@ from helios_desktop.qt.subscriptions.toggles import SubscriptionsButton
 from helios_gateway.http.asyncapi import asyncapi_document
 from tests.support.timelines import rows_of
 from tests.support.fakes import FakeCluster, view_of
-from tests.qt.user import click
+from tests.support.qt.user import click
 
 app, fake = QApplication([]), FakeCluster()
 fake.go_live()

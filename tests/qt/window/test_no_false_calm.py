@@ -9,8 +9,8 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.graphs.driver import run
 from tests.support.fakes import FakeCluster, show
+from tests.support.qt.graphs import run
 from tests.support.recordings import begin, written
 from tests.support.reports import report
 from tests.support.waiting import until

@@ -14,13 +14,13 @@ from PySide6.QtWidgets import QApplication, QLineEdit
 
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
-from tests.qt import user
-from tests.qt.graphs.driver import drawn
-from tests.qt.simulated import SimulatedFake
 from tests.qt.window.random_user import RandomUser
-from tests.qt.window.steps import loaded
 from tests.support.examples import IS_FUZZING
 from tests.support.fakes import NS, FakeHost
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn
+from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.steps import loaded
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
 from tests.support.window import main_window
@@ -67,7 +67,7 @@ def copy_choices(touched: MainWindow, fresh: MainWindow) -> None:
     fresh.panels.timeline.header.chips.choose(*touched.panels.timeline.header.chips.kinds)
 
 
-async def stop_or_start_a_node(cluster: SimulatedFake, dice: random.Random) -> str:
+async def stop_or_start_a_node(cluster: FakeDemoCluster, dice: random.Random) -> str:
     stopped = [node for node in cluster.cluster.members() if not cluster.cluster.is_running(node)]
     node = dice.choice([*cluster.cluster.members(), *stopped * 3])
     await cluster.fault(Start(node) if node in stopped else Stop(node))
@@ -82,7 +82,7 @@ async def test_going_live_undoes_any_order_of_clicks(
     seed = random.SystemRandom().randrange(2**32) if IS_FUZZING else run
     dice = random.Random(seed)
     person = RandomUser(window, seed, tmp_path / "steps.txt")
-    cluster = SimulatedFake(appender=await open_recorder(tmp_path / "demo.journal"))
+    cluster = FakeDemoCluster(appender=await open_recorder(tmp_path / "demo.journal"))
     await cluster.run(15)
     window.view.navigator.show(opened := host.open(cluster.fake))
     try:

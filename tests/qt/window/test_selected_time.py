@@ -19,10 +19,10 @@ from helios_desktop.qt.navigator import NOT_RECORDED, UNREADABLE
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.graphs.driver import drawn, latency_report, legend, place
-from tests.qt.user import click, click_link, click_row, fill, opened, press
-from tests.qt.window.steps import arrived, click_event, click_time, loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt.graphs import drawn, latency_report, legend, place
+from tests.support.qt.steps import arrived, click_event, click_time, loaded
+from tests.support.qt.user import click, click_link, click_row, fill, opened, press
 from tests.support.recordings import NODES, begin, elect, events_of, go_on, written
 from tests.support.waiting import until
 

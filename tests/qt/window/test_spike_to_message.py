@@ -19,10 +19,10 @@ from helios_desktop.qt.inspector.details_page import message_html
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.graphs.driver import NBSP, drawn, graph, latency_report, legend, place, run, samples
-from tests.qt.window.steps import loaded
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import NBSP, drawn, graph, latency_report, legend, place, run, samples
+from tests.support.qt.steps import loaded
 from tests.support.recordings import begin, go_on, written
 from tests.support.waiting import until
 

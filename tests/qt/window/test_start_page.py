@@ -13,11 +13,11 @@ from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.window import start_page
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt import user
-from tests.qt.user import choose_action, click, press
-from tests.qt.window.steps import manage
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.helios_days import record_days, zero_page
+from tests.support.qt import user
+from tests.support.qt.steps import manage
+from tests.support.qt.user import choose_action, click, press
 from tests.support.recordings import journal
 from tests.support.waiting import until, wait_until
 

@@ -13,9 +13,9 @@ from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import shown_level
 from helios_protocol.timestamps import NS
-from tests.qt import user
-from tests.qt.graphs.driver import drawn
 from tests.support.fakes import FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn
 from tests.support.recordings import go_on
 from tests.support.waiting import until
 

@@ -13,7 +13,7 @@ from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_desktop.qt.wording.placeholders import graph_placeholder
 from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS
-from tests.support.captured_cluster import GATEWAYS, RAFT_OFF, RealCluster, pong, replay
+from tests.support.captured_cluster import GATEWAYS, RAFT_OFF, FakeGoCluster, pong, replay
 from tests.support.fakes import FakeCluster
 from tests.support.fold_driver import START_S
 
@@ -25,16 +25,16 @@ latency_placeholder, commit_placeholder = (partial(graph_placeholder, GRAPHS[key
 @pytest.fixture
 def silent() -> FakeCluster:
     """Return one gateway that answers pings and sends no status."""
-    cluster = RealCluster("node-1")
+    cluster = FakeGoCluster("node-1")
     cluster.open()
     answer_pings(cluster.fake, 13)
     return cluster.fake
 
 
 @pytest.fixture
-def polled() -> RealCluster:
+def polled() -> FakeGoCluster:
     """Return a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
-    cluster = RealCluster("node-3")
+    cluster = FakeGoCluster("node-3")
     cluster.polled = frozenset({"node-3"})
     fake = cluster.fake
     fake.phase(GATEWAYS["node-3"], Phase.CONNECTING)
@@ -67,7 +67,7 @@ def test_pongs_without_a_status_are_no_status(silent: FakeCluster) -> None:
 
 
 def test_status_over_rest_is_live_and_labelled(silent: FakeCluster) -> None:
-    cluster = RealCluster("node-1")
+    cluster = FakeGoCluster("node-1")
     silent.rest(ONE, RestCall.STATUS, _text_of(cluster))
     assert words(silent) == (Health.DEGRADED, "Live, status over REST")
 
@@ -77,7 +77,7 @@ def test_connection_without_pongs_is_stale(silent: FakeCluster) -> None:
     assert words(silent) == (Health.DEGRADED, "Stale")
 
 
-def test_polling_shows_the_age_of_its_last_answer(polled: RealCluster) -> None:
+def test_polling_shows_the_age_of_its_last_answer(polled: FakeGoCluster) -> None:
     fake = polled.fake
     assert words(fake) == (Health.DEGRADED, "Polling over REST, 2\xa0s ago")
     fake.now_s += 20
@@ -85,7 +85,7 @@ def test_polling_shows_the_age_of_its_last_answer(polled: RealCluster) -> None:
 
 
 def test_each_connection_phase_says_what_it_waits_for() -> None:
-    cluster = RealCluster("node-1")
+    cluster = FakeGoCluster("node-1")
     fake = cluster.fake
     seen = []
     for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
@@ -105,7 +105,7 @@ def test_each_connection_phase_says_what_it_waits_for() -> None:
 
 
 def test_only_what_is_live_counts_as_live() -> None:
-    cluster = RealCluster()
+    cluster = FakeGoCluster()
     cluster.open("node-1", "node-3")
     cluster.polled = frozenset({"node-2"})
     cluster.fake.phase(GATEWAYS["node-2"], Phase.POLLING, Cause.SOCKET_BLOCKED)
@@ -142,7 +142,7 @@ def test_single_follower_explains_that_only_the_leader_measures_latency() -> Non
 
 
 def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
-    cluster = RealCluster("node-3")
+    cluster = FakeGoCluster("node-3")
     cluster.open()
     cluster.status("node-3")
     state = cluster.fake.monitor.state
@@ -150,12 +150,12 @@ def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
 
 
 def test_first_attempt_is_connecting_and_a_failed_one_is_not_connected() -> None:
-    fake = RealCluster("node-1").fake
+    fake = FakeGoCluster("node-1").fake
     fake.phase(ONE, Phase.CONNECTING)
     assert latency_placeholder(fake.monitor.state, fake.now_ns) == "No data yet: connecting."
     fake.phase(ONE, Phase.BACKOFF, Cause.REFUSED, attempt=1)
     assert "not connected" in latency_placeholder(fake.monitor.state, fake.now_ns)
 
 
-def _text_of(cluster: RealCluster) -> str:
+def _text_of(cluster: FakeGoCluster) -> str:
     return json.dumps(cluster.data("node-1"))

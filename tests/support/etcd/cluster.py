@@ -21,8 +21,8 @@ import aiohttp
 import trustme
 
 from helios_protocol.timestamps import format_timestamp
-from tests.e2e.etcd.logs import LoggedTruth, parse_logs
-from tests.e2e.etcd.network import PeerNetwork
+from tests.support.etcd.logs import LoggedTruth, parse_logs
+from tests.support.etcd.network import PeerNetwork
 from tests.support.programs import find_server
 from tests.support.waiting import until
 

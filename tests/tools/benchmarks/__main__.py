@@ -11,9 +11,8 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.system.process import tune
 from helios_desktop.plugins import register_plugins
-from tests.docs import performance
-from tests.e2e.nats.gateways import NATS_SERVER
 from tests.support.etcd.cluster import ETCD
+from tests.support.nats.processes import NATS_SERVER
 from tests.tools.benchmarks import (
     bad_week,
     clusters,
@@ -24,6 +23,7 @@ from tests.tools.benchmarks import (
     idle,
     logs,
     many_metrics,
+    performance,
     recording,
     results,
     start,
@@ -34,7 +34,7 @@ from tests.tools.benchmarks.words import COLUMNS, cells, verdict
 
 
 class Benchmark(NamedTuple):
-    """A measurement. tests/docs/performance.py describes it.
+    """A measurement. tests/tools/benchmarks/performance.py describes it.
 
     measure: takes `is_tiny`; the tests run it at a size that only shows that it works
     needs:   keys of `PROGRAMS`

@@ -36,9 +36,9 @@ from helios_desktop.qt.graphs.time_range import LENGTHS_S
 from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
-from tests.qt import user
 from tests.support.guide_server import guide_server
 from tests.support.helios_days import Mood, record_days
+from tests.support.qt import user
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import ROOT
 

@@ -23,8 +23,8 @@ from aiohttp import ClientError, web
 from aiohttp.test_utils import TestServer
 
 from helios_system.tasks import in_background
-from tests.e2e.etcd.metrics_cache import cached_metrics
 from tests.support.etcd.cluster import HOSTS, Cluster, EtcdError, create_certificates, free_port
+from tests.support.etcd.metrics_cache import cached_metrics
 from tests.support.programs import find_server
 from tests.support.waiting import until
 from tests.tools.benchmarks.day import WRITES_PER_S

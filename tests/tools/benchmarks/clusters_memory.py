@@ -15,9 +15,9 @@ from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.plugins import register_plugins
+from tests.replays.simulation.gateway import START_NS
 from tests.tools.benchmarks.day import of_etcd
 from tests.tools.benchmarks.process import own_mib
-from tests.tools.truth.gateway import START_NS
 
 CLUSTERS: Final = 3
 

@@ -1,6 +1,7 @@
 """What the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
 
-Gateways and the connections to them run in virtual time, as in `tests.tools.truth`. The members of etcd are simulated.
+Gateways and the connections to them run in virtual time, as in `tests.replays.simulation`.
+The members of etcd are simulated.
 """
 
 import asyncio
@@ -35,9 +36,9 @@ from helios_gateway.simulation.engine.network import EventQueue, NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import Put, RaftSettings
 from helios_protocol.timestamps import NS
+from tests.replays.simulation.gateway import START_NS, STATUS_PERIOD_S, Gateway
+from tests.replays.simulation.session import RecordingMonitor
 from tests.tools.benchmarks.figure import Figure
-from tests.tools.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
-from tests.tools.truth.session import RecordingMonitor
 
 SOURCES: Final = ("the Go gateway", "the demo server", "etcd")
 HOURS: Final = 2

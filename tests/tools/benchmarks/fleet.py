@@ -11,8 +11,8 @@ from pathlib import Path
 from statistics import mean
 from typing import Final, NamedTuple
 
-from tests.e2e.nats.gateways import NatsServer, ServerProcess, create_accounts
-from tests.e2e.nats.shares import Share, division_errors, open_metrics, read_share
+from tests.support.nats.processes import NatsServer, ServerProcess, create_accounts
+from tests.support.nats.shares import Share, division_errors, open_metrics, read_share
 from tests.tools.benchmarks import clusters
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import resident_mib

@@ -28,9 +28,9 @@ from helios_desktop.core.system.process import tune
 from helios_desktop.plugins import register_plugins
 from helios_protocol.json_codec import encode
 from helios_protocol.timestamps import NS, format_timestamp
+from tests.replays.simulation.gateway import START_NS
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import output, own_mib
-from tests.tools.truth.gateway import START_NS
 
 PERIODS: Final = 1_440
 """Two hours, with one message of metrics every 5 s."""

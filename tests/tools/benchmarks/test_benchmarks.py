@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.performance import METHODS
 from tests.support.programs import missing, skip_unless_ci
 from tests.tools.benchmarks.__main__ import BENCHMARKS
 from tests.tools.benchmarks.figure import Figure
+from tests.tools.benchmarks.performance import METHODS
 from tests.tools.benchmarks.words import verdict
 
 pytestmark = [pytest.mark.real_server, pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")]

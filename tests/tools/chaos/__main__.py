@@ -23,8 +23,8 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.plugins import register_plugins
-from tests.e2e.nats.gateways import NATS_SERVER
 from tests.support.etcd.cluster import ETCD
+from tests.support.nats.processes import NATS_SERVER
 from tests.tools.chaos.plan import RECORDER_FAULTS, plan_waves
 from tests.tools.chaos.setup import ChaosSetup, RoundResult
 

@@ -19,9 +19,9 @@ from typing import Final
 import aiohttp
 
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
-from tests.e2e.nats.gateways import NatsServer, ServerProcess, create_accounts
-from tests.e2e.nats.shares import division_errors, open_metrics, read_share
 from tests.support.etcd.cluster import Cluster, free_port
+from tests.support.nats.processes import NatsServer, ServerProcess, create_accounts
+from tests.support.nats.shares import division_errors, open_metrics, read_share
 from tests.tools.chaos.plan import JOIN, TOTAL_FAULT, ClusterPlan, Moment, RecorderFault, Wave
 from tests.tools.chaos.receiver import WEBHOOK_FAULTS, ClusterFault, Receiver, Verdict, failing_periods, judge
 from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, MAX_UNWATCHED_S, Period, longest_unwatched_s, response_times

@@ -9,7 +9,7 @@ from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, line_of
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.timestamps import NS
-from tests.e2e.nats.shares import Share, division_errors
+from tests.support.nats.shares import Share, division_errors
 from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, Period, longest_unwatched_s, response_times
 
 

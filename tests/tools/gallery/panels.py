@@ -48,9 +48,9 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_system.tasks import Tasks
-from tests.qt.connect.checks import add_results
-from tests.qt.window.steps import arrived
 from tests.support.etcd.real_logs import REAL
+from tests.support.qt.connection_checks import add_results
+from tests.support.qt.steps import arrived
 from tests.support.waiting import until
 from tests.tools.gallery.stage import PROFILES, Stage
 from tests.tools.gallery.states import STATES

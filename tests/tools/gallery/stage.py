@@ -18,8 +18,8 @@ from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
-from tests.qt.window.steps import arrived
 from tests.support.fakes import NS, FakeDemo, FakeHost, select_event
+from tests.support.qt.steps import arrived
 from tests.support.recordings import open_recorder, written
 from tests.support.waiting import until
 from tests.support.window import main_window

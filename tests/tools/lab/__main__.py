@@ -7,13 +7,13 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from tests.replays.lab.replay import SUFFIX, keep, read_run
+from tests.replays.lab.table import course, result_of, table, with_logs
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.cluster import FAULT_S, find_program, has_prometheus
 from tests.tools.lab.machines import LAYOUTS
-from tests.tools.lab.replay import SUFFIX, keep, read_run
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.lab.slowed import slowdown_of
-from tests.tools.lab.table import course, result_of, table, with_logs
 
 
 def _arguments() -> argparse.Namespace:

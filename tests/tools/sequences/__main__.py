@@ -8,13 +8,13 @@ from pathlib import Path
 
 import click
 
-from tests.tools.lab.replay import SUFFIX
+from tests.replays.lab.replay import SUFFIX
+from tests.replays.sequences.judge import FalseSeconds, Verdict, mistakes
+from tests.replays.sequences.recording import RECORDINGS, Recording, read_recording
+from tests.replays.simulation.gateway import DIALECTS
+from tests.replays.simulation.sequence import SequenceRun, random_setup
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.sequences import real
-from tests.tools.sequences.judge import FalseSeconds, Verdict, mistakes
-from tests.tools.sequences.recording import RECORDINGS, Recording, read_recording
-from tests.tools.truth.gateway import DIALECTS
-from tests.tools.truth.sequence import SequenceRun, random_setup
 
 main = click.Group(help=__doc__)
 _seed = click.option("--seed", default=1, show_default=True, help="The first seed.")

@@ -10,12 +10,9 @@ from pathlib import Path
 from typing import Final
 
 from helios_protocol.timestamps import NS
-from tests.tools.lab.cluster import MAX_RUN_S, Lab, Member
-from tests.tools.lab.network import firewall
-from tests.tools.lab.replay import read_observations
-from tests.tools.lab.run import run_script
-from tests.tools.lab.truth import gaps, read_lines, read_truth, was_slow_before
-from tests.tools.sequences.plan import (
+from tests.replays.lab.replay import read_observations
+from tests.replays.lab.truth import gaps, read_lines, read_truth, was_slow_before
+from tests.replays.sequences.plan import (
     AFTER_S,
     DISK_DELAY_S,
     LOSS,
@@ -25,7 +22,10 @@ from tests.tools.sequences.plan import (
     cluster_size,
     random_faults,
 )
-from tests.tools.sequences.recording import Recording
+from tests.replays.sequences.recording import Recording
+from tests.tools.lab.cluster import MAX_RUN_S, Lab, Member
+from tests.tools.lab.network import firewall
+from tests.tools.lab.run import run_script
 
 _VISIBLE_S: Final = 5
 

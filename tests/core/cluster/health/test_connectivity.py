@@ -4,7 +4,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health.connectivity import PeerLink, peer_links
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Kind
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_no_link_works_to_a_member_that_can_only_send() -> None:

@@ -4,19 +4,19 @@ import pytest
 
 from helios_desktop.core.alerts.conditions import find_conditions
 from helios_protocol.timestamps import NS
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_slow_tunnel_is_no_starved_member(size: int) -> None:
-    cluster = PolledCluster(size)
+    cluster = FakeEtcdCluster(size)
     cluster.change("abc"[:size], took_ms=290)
     cluster.run(12)
     assert cluster.incidents == []
 
 
 def test_slow_status_over_a_slow_tunnel_is_no_starved_member() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("abc", took_ms=150)
     cluster.change("a", status_wait_ms=600)
     cluster.run(12)
@@ -24,7 +24,7 @@ def test_slow_status_over_a_slow_tunnel_is_no_starved_member() -> None:
 
 
 def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", took_ms=700)
     for _second in range(12):
         cluster.now_ns += NS // 5
@@ -33,7 +33,7 @@ def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
 
 
 def test_members_that_respond_after_each_late_tick_are_not_missing() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.now_ns += NS // 10
     cluster.poll()
     cluster.now_ns += 10 * NS
@@ -42,7 +42,7 @@ def test_members_that_respond_after_each_late_tick_are_not_missing() -> None:
 
 
 def test_sleep_is_a_blind_span_if_a_status_precedes_the_first_tick() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.hurry(62)
     assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [60]
 
@@ -50,7 +50,7 @@ def test_sleep_is_a_blind_span_if_a_status_precedes_the_first_tick() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("before", "after"), [("", "a"), ("a", ""), ("", "")])
 def test_sleep_in_which_writes_were_applied_lengthens_no_outage(before: str, after: str) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for leader in (before, after):
         cluster.change("abc", leader=leader)
         cluster.load.per_second = 5 if leader else 0

@@ -7,9 +7,9 @@ from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_protocol.messages import PeerChange
 from tests.core.cluster.reporting import viewed, watched
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
-from tests.support.polled_cluster import PolledCluster
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_pushed_peer_change_updates_the_members_immediately() -> None:
@@ -141,7 +141,7 @@ def test_role_history_follows_a_member_that_gets_its_name(name: str) -> None:
 
 
 def test_promotion_is_not_repeated_when_a_member_catches_up() -> None:
-    cluster = PolledCluster(3, 0)
+    cluster = FakeEtcdCluster(3, 0)
     cluster.change("c", is_learner=True)
     cluster.run(3)
     cluster.change("c", is_learner=False)

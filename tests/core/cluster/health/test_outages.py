@@ -1,52 +1,16 @@
 """When an outage began and how long it lasted, and what uptimes prove afterwards.
 
-Times are seconds of the run. `Plain` has run for 30 s, with a status every 5 s.
+Times are seconds of the run. `FakeGuideCluster` has run for 30 s, with a status every 5 s.
 """
-
-from collections.abc import Collection, Mapping
 
 import pytest
 
-from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.core.cluster.health.test_plain_servers import FIVE, Plain
-from tests.support.fold_driver import NS, START_S, THREE
-from tests.support.polled_cluster import PolledCluster
-
-
-def running_for_a_day(nodes: tuple[str, ...] = THREE, writes: int = 50) -> Plain:
-    """Return a cluster whose uptimes are known, and which commits nothing from now on."""
-    cluster = Plain(nodes, writes=writes)
-    for node in nodes:
-        cluster.report_uptime(node, 86_400)
-    cluster.writes = 0
-    return cluster
-
-
-def come_back(cluster: Plain, nodes: Collection[str], uptime_s: int = 1) -> None:
-    cluster.reconnect(nodes)
-    for node in nodes:
-        cluster.report_uptime(node, uptime_s)
-
-
-def seconds(outage: Outage) -> Mapping[str, float]:
-    times_ns = {
-        "earliest": outage.began_ns.earliest,
-        "latest": outage.began_ns.latest,
-        "lasted": outage.lasted_until_ns,
-    }
-    return {name: (at_ns - START_S * NS) / NS for name, at_ns in times_ns.items()}
-
-
-def assert_is_proved(outage: Outage, since_s: int, until_s: int) -> None:
-    """Check that the outage has ended, has the true times to within about two statuses, and is not overstated."""
-    times = seconds(outage)
-    assert outage.is_proved is True
-    assert outage.verb == "stopped"
-    assert outage.is_begin_seen is True
-    assert since_s - 11 <= times["earliest"] <= since_s <= times["latest"] <= since_s + 10
-    assert until_s - 10 <= times["lasted"] <= until_s
-    assert (outage.ended_ns or 0) >= (START_S + until_s) * NS
+from tests.core.cluster.health.guide_cluster import FIVE, FakeGuideCluster
+from tests.core.cluster.health.outages import assert_is_proved, come_back, running_for_a_day, seconds
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
+from tests.support.fold_driver import NS, THREE
 
 
 def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent() -> None:
@@ -146,7 +110,7 @@ def test_restarts_of_a_minority_prove_no_outage() -> None:
 
 
 def test_restart_of_a_voter_together_with_a_learner_proves_no_outage() -> None:
-    cluster = PolledCluster(4, calm_s=0)
+    cluster = FakeEtcdCluster(4, calm_s=0)
     cluster.load.per_second = 0
     cluster.change("d", is_learner=True)
     cluster.run(10)
@@ -161,7 +125,7 @@ def test_restart_of_a_voter_together_with_a_learner_proves_no_outage() -> None:
 
 
 def test_proved_outage_includes_the_time_without_a_leader_after_the_restarts() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     cluster.change("a", leader="")
     for name in "bc":
@@ -291,7 +255,7 @@ def test_late_uptimes_prove_an_outage_of_an_incident_that_has_a_later_one() -> N
 
 
 def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> None:
-    cluster = Plain(FIVE, writes=0)
+    cluster = FakeGuideCluster(FIVE, writes=0)
     cluster.elect("node2", 2)
     cluster.run(10)
     (outage,) = cluster.state.outages
@@ -302,7 +266,7 @@ def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> 
 
 
 def test_pushed_roles_do_not_show_that_writes_ended_with_the_last_status() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.run(4)
     for node in THREE:
         cluster.frame(f"{node}:8080", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})

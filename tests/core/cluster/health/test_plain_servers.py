@@ -1,118 +1,26 @@
 """Servers that send only the guide's messages, and so say nothing about their peers."""
 
 import json
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
 from helios_desktop.core.cluster.health.silence import due_for_retry
-from helios_desktop.core.model.health import ClusterHealth, Health, Reachability, Writes
+from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.observation import (
     Cause,
-    ConnectionChange,
     Diagnosis,
     Kind,
     Phase,
-    connection_observation,
 )
 from helios_desktop.core.model.report import Role
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.timestamps import NS, format_timestamp
+from tests.core.cluster.health.guide_cluster import FIVE, FakeGuideCluster, address_of
+from tests.replays.simulation.spellings import SPELLINGS
 from tests.support.fold_driver import THREE, FoldDriver
 from tests.support.guide_messages import GATEWAY, Guide
-from tests.tools.lab.replay import replay_with_history
-from tests.tools.truth.spellings import SPELLINGS
-
-FIVE = (*THREE, "node4", "node5")
-
-
-class Plain(FoldDriver):
-    """A cluster with one gateway per node, whose leader node1 has committed for 30 s, unless it is idle."""
-
-    def __init__(
-        self,
-        nodes: tuple[str, ...] = THREE,
-        spell: Callable[[dict[str, Any]], None] = lambda _data: None,
-        *,
-        writes: int = 50,
-        failing: Collection[str] = (),
-    ) -> None:
-        super().__init__(*map(_address, nodes))
-        self.nodes = nodes
-        self.spell = spell
-        self.writes = writes
-        self.commit = 100
-        self.own: dict[str, dict[str, Any]] = {node: {} for node in nodes}
-        self.silent: set[str] = set()
-        self.failing = set(failing)
-        self.run(30)
-
-    def run(self, seconds: int) -> list[ClusterHealth]:
-        """Return the health of each second. `own` replaces parts of a node's status."""
-        seen = []
-        for _second in range(seconds):
-            if self.now_ns // NS % 5 == 0:
-                self.commit += self.writes
-                for node in (node for node in self.nodes if node not in self.silent):
-                    self.report(node)
-            self.wait(1)
-            seen.append(self.state.health)
-        return seen
-
-    def write(self, *counts: int) -> list[ClusterHealth]:
-        """Commit so many entries before each of the next statuses, and then none. Return the health of each second."""
-        seen = []
-        for count in counts:
-            self.writes = count
-            seen += self.run(5)
-        self.writes = 0
-        return seen
-
-    def report_uptime(self, node: str, seconds: int) -> None:
-        """Send an `uptime` message."""
-        self.frame(_address(node), "uptime", {"current_uptime": f"{seconds}s"}, timestamp=format_timestamp(self.now_ns))
-
-    def report(self, node: str) -> None:
-        """Send a `status` message, or for a `failing` node the guide's `error` in its place."""
-        if node in self.failing:
-            self.frame(_address(node), "error", {"error": "Failed to retrieve cluster status"})
-            return
-        peers = [other for other in self.nodes if other != node]
-        data: dict[str, Any] = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 1}
-        data |= {"leader": "node1"}
-        data |= {"commit_index": self.commit, "last_applied": self.commit, "peers": peers} | self.own[node]
-        self.spell(data)
-        self.frame(_address(node), "status", data, timestamp=format_timestamp(self.now_ns))
-
-    def fail(self, nodes: Collection[str], cause: Cause = Cause.REFUSED, diagnosis: Diagnosis = Diagnosis.NONE) -> None:
-        """Close the connections, and let the next attempts fail."""
-        for node in nodes:
-            self.silent.add(node)
-            self.phase(_address(node), Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-            change = ConnectionChange(Phase.BACKOFF, cause, attempt=2, diagnosis=diagnosis)
-            self.see(connection_observation(_address(node), 1, self.now_ns, change))
-
-    def reconnect(self, nodes: Collection[str]) -> None:
-        """Open the connections again, and send a status on each."""
-        for node in nodes:
-            self.silent.discard(node)
-            self.live(_address(node))
-            self.report(node)
-
-    def elect(self, leader: str, term: int) -> None:
-        """Let the next statuses show a new leader."""
-        for node in self.nodes:
-            self.own[node] = {"state": "Leader" if node == leader else "Follower", "term": term, "leader": leader}
-
-    def alerts(self) -> list[tuple[int, str]]:
-        """Return the second of the run and the level of each notification."""
-        _rows, history = replay_with_history(self.observations, self.observations[0].received_ns)
-        return [(round(news.at), news.level) for news in history.sent() if news.is_about_cluster]
-
-
-def _address(node: str) -> str:
-    return f"{node}:8080"
 
 
 @pytest.mark.slow
@@ -122,7 +30,7 @@ def _address(node: str) -> str:
     [(Cause.REFUSED, Diagnosis.NONE), (Cause.TIMEOUT, Diagnosis.NONE), (Cause.SERVER_ERROR, Diagnosis.BAD_GATEWAY)],
 )
 def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, cause: Cause, diagnosis: Diagnosis) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail([node], cause, diagnosis)
     seen = cluster.run(40)
     assert not any("stopped" in health.text or health.level is Health.CRITICAL for health in seen)
@@ -133,7 +41,7 @@ def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, caus
 
 
 def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(THREE[1:])
     seen = cluster.run(40)
     assert not any(health.level is Health.CRITICAL for health in seen)
@@ -148,7 +56,7 @@ def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -
     "cause", [Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.NOT_ADMIN, Cause.TLS, Cause.UNKNOWN_HOST, Cause.SLEPT]
 )
 def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(THREE[:2], cause)
     assert {health.level for health in cluster.run(40)} == {Health.UNKNOWN}
     assert not any("arrive late" in reason.text for reason in cluster.state.health.reasons)
@@ -156,7 +64,7 @@ def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -
 
 
 def test_silent_member_is_not_back_because_the_monitor_naps_or_loses_its_network() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(["node2"], Cause.TIMEOUT)
     cluster.run(16)
     cluster.now_ns += 3 * NS
@@ -170,7 +78,7 @@ def test_silent_member_is_not_back_because_the_monitor_naps_or_loses_its_network
 
 
 def test_member_that_refuses_the_login_responds_again() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(["node2"])
     cluster.run(15)
     cluster.fail(["node2"], Cause.BAD_CREDENTIALS)
@@ -180,7 +88,7 @@ def test_member_that_refuses_the_login_responds_again() -> None:
 
 @pytest.mark.parametrize("is_asleep", [False, True])
 def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.silent = {"node2", "node3"}
     cluster.run(1)  # only node1 gets through once more
     cluster.silent.add("node1")
@@ -197,7 +105,7 @@ def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) 
 
 @pytest.mark.slow
 def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.writes = 0
     cluster.fail(["node1", "node3"])
     for health in cluster.run(30)[8:]:
@@ -217,14 +125,14 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
 def test_headline_counts_a_member_without_a_leader_if_the_quorum_depends_on_it(
     silent: tuple[str, ...], headline: str
 ) -> None:
-    cluster = Plain(FIVE, writes=0)
+    cluster = FakeGuideCluster(FIVE, writes=0)
     cluster.fail(silent)
     cluster.own["node2"] = {"leader": ""}
     assert cluster.run(30)[-1].headline == headline
 
 
 def test_election_shows_for_a_moment_that_a_silent_majority_still_votes() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.fail(["node1", "node3"])
     cluster.run(20)
     cluster.elect("node2", 2)
@@ -233,7 +141,7 @@ def test_election_shows_for_a_moment_that_a_silent_majority_still_votes() -> Non
 
 
 def test_usual_pause_is_no_good_news_while_a_majority_is_silent() -> None:
-    cluster = Plain(FIVE)
+    cluster = FakeGuideCluster(FIVE)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     cluster.write(1, 0, 0, 0, 1)
     cluster.fail(FIVE[2:])
@@ -241,14 +149,14 @@ def test_usual_pause_is_no_good_news_while_a_majority_is_silent() -> None:
 
 
 def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.fail(THREE[1:])
     assert cluster.run(30)[7].level is Health.CRITICAL
     assert cluster.alerts() == [(39, "warning"), (45, "critical")]
 
 
 def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
-    cluster = Plain(writes=2)
+    cluster = FakeGuideCluster(writes=2)
     cluster.fail(["node3"])
     cluster.run(60)
     cluster.writes = 0
@@ -257,7 +165,7 @@ def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
 
 
 def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.writes = 0
     cluster.run(100)
     failed_ns = cluster.now_ns
@@ -273,7 +181,7 @@ def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
 def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
     writes: int, cause: Cause, uptimes_s: tuple[int, int]
 ) -> None:
-    cluster = Plain(writes=writes)
+    cluster = FakeGuideCluster(writes=writes)
     for node in THREE:
         cluster.report_uptime(node, 86_400)
     cluster.fail(THREE[1:], cause)
@@ -286,7 +194,7 @@ def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
 
 
 def test_majority_with_an_unknown_role_is_healthy_only_while_it_commits() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own |= {node: {"state": "Shutdown"} for node in THREE[1:]}
     assert cluster.run(20)[-1].level is Health.HEALTHY
     cluster.writes = 0
@@ -295,7 +203,7 @@ def test_majority_with_an_unknown_role_is_healthy_only_while_it_commits() -> Non
 
 @pytest.mark.parametrize(("dead", "level"), [(THREE[2:], Health.DEGRADED), (THREE[1:], Health.CRITICAL)])
 def test_dead_and_live_members_with_an_unknown_role_count_alike(dead: tuple[str, ...], level: Health) -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.own |= {node: {"state": "Replica"} for node in THREE[1:]}
     cluster.run(10)
     cluster.fail(dead)
@@ -326,7 +234,7 @@ def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -
 
 
 def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.silent.add("node2")
     assert not cluster.run(3)[-1].members["node2"].is_lost
     cluster.report("node3")
@@ -345,13 +253,13 @@ def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> 
 
 
 def test_gateway_that_does_not_answer_is_retried_once_per_status_period_while_others_report() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(["node2"])
     cluster.fail(["node3"], Cause.BAD_CREDENTIALS)  # more attempts could lock the account
     cluster.run(3)
     assert due_for_retry(cluster.state) == []
     cluster.run(2)
-    assert due_for_retry(cluster.state) == [_address("node2")]
+    assert due_for_retry(cluster.state) == [address_of("node2")]
     cluster.fail(["node1"])
     cluster.run(15)
     assert due_for_retry(cluster.state) == []
@@ -367,7 +275,7 @@ def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> No
 
 
 def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_commit() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.writes = 0
     assert {(health.level, health.writes) for health in cluster.run(20)} == {(Health.HEALTHY, Writes.IDLE)}
 
@@ -383,13 +291,13 @@ def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_
     ],
 )
 def test_writes_work_during_a_pause_only_if_it_is_usual(counts: tuple[int, ...], quiet_s: int, writes: Writes) -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.write(*counts)
     assert cluster.run(quiet_s - 5)[-1].writes is writes
 
 
 def test_outage_is_no_usual_pause_of_the_clients() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(THREE[1:])
     cluster.write(0, 0, 0, 0)
     cluster.writes = 50
@@ -399,7 +307,7 @@ def test_outage_is_no_usual_pause_of_the_clients() -> None:
 
 
 def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.run(20)
     cluster.report("node2")  # just before the others
@@ -408,13 +316,13 @@ def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> No
 
 
 def test_idle_time_counts_from_the_last_write_or_else_from_the_start() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     assert cluster.state.health.writes_text == "No writes for 30\N{NO-BREAK SPACE}s."
     assert cluster.write(1, 0, 0, 0)[-1].writes_text == "No writes for 20\N{NO-BREAK SPACE}s."
 
 
 def test_idle_time_is_not_claimed_without_a_commit_index() -> None:
-    cluster = Plain(spell=lambda data: data.update(commit_index=None, last_applied=None))
+    cluster = FakeGuideCluster(spell=lambda data: data.update(commit_index=None, last_applied=None))
     assert "No writes for" not in cluster.state.health.writes_text
 
 
@@ -439,7 +347,7 @@ def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None
     ],
 )
 def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str, Any], headline: str) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node2"] = own
     assert {health.headline for health in cluster.run(90)[12:]} == {headline}
     cluster.own["node2"] = {}
@@ -450,7 +358,7 @@ def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str
     ("own", "why"), [({"leader": ""}, "node2 has no leader"), ({"leader": "node3"}, "node2 is still cut off")]
 )
 def test_partition_lasts_until_the_member_names_the_leader(own: dict[str, Any], why: str) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.run(20)
     cluster.own["node2"] = own
@@ -460,7 +368,7 @@ def test_partition_lasts_until_the_member_names_the_leader(own: dict[str, Any], 
 
 @pytest.mark.parametrize("own", [{"leader": ""}, {"commit_index": 400}])
 def test_one_status_without_the_leader_or_its_last_commits_is_no_partition(own: dict[str, Any]) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node2"] = own
     seen = cluster.run(5)
     cluster.own["node2"] = {}
@@ -468,13 +376,13 @@ def test_one_status_without_the_leader_or_its_last_commits_is_no_partition(own: 
 
 
 def test_leader_whose_login_has_expired_is_believed_in_an_idle_cluster() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     assert {health.leader for health in cluster.run(20)} == {"node1"}
 
 
 def test_silent_leader_is_believed_only_while_commits_continue() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(["node1"])
     health = cluster.run(20)[-1]
     assert health.leader == "node1"
@@ -487,17 +395,17 @@ def test_silent_leader_is_believed_only_while_commits_continue() -> None:
 
 @pytest.mark.parametrize(("before", "pause"), [((1, 0, 0, 1), (0, 0)), ((2, 2, 2, 2), (0,))])
 def test_silent_leader_is_believed_between_rare_writes(before: tuple[int, ...], pause: tuple[int, ...]) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.fail(["node1"])
     cluster.write(*before)
     assert {health.leader for health in cluster.write(*pause, 1)} == {"node1"}
 
 
 def test_leader_that_has_stepped_down_is_not_named_again_when_its_login_expires() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.own["node1"] = {"state": "Follower", "leader": ""}
     cluster.run(1)
-    cluster.phase(_address("node1"), Phase.BACKOFF, Cause.LOGIN_EXPIRED, 1)
+    cluster.phase(address_of("node1"), Phase.BACKOFF, Cause.LOGIN_EXPIRED, 1)
     assert cluster.run(2)[-1].leader is None
 
 
@@ -510,7 +418,7 @@ def test_follower_that_reports_no_term_can_name_the_leader() -> None:
 
 
 def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.fail(["node2"])
     cluster.run(20)
     cluster.elect("node2", 2)
@@ -520,7 +428,7 @@ def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due()
 
 
 def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.own["node2"] = {"leader": ""}
     cluster.run(4)
     cluster.report("node2")
@@ -528,21 +436,21 @@ def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early
 
 
 def test_follower_that_learns_each_commit_with_the_next_entry_takes_part() -> None:
-    cluster = Plain(writes=0)
+    cluster = FakeGuideCluster(writes=0)
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.commit += 1
     assert {health.level for health in cluster.run(30)} == {Health.HEALTHY}
 
 
 def test_latency_is_that_of_the_leader_and_not_of_a_deposed_one() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own = {node: {"term": 2, "leader": "node3"} for node in THREE[1:]} | {"node1": {"commit_index": 400}}
     cluster.own["node3"]["state"] = "Leader"
     assert cluster.run(15)[-1].headline == "node1 is partitioned"
     for count in range(1, 4):
         for node, ms in (("node3", 3.0), ("node1", 90.0)):
             stats = {"count": count, "avg_value_ms": ms, "min_value_ms": ms, "max_value_ms": ms}
-            cluster.frame(_address(node), "latency", {"aggregated": {"append_entries": stats}})
+            cluster.frame(address_of(node), "latency", {"aggregated": {"append_entries": stats}})
         cluster.run(1)
     (drawn,) = (series for key, series in cluster.series.items() if (key.kind, key.stat) == ("rpc_range", "avg"))
     assert set(drawn.values) == {3.0}
@@ -562,7 +470,7 @@ def _followers_name_nobody(name: str | None) -> Callable[[dict[str, Any]], None]
     "spell", [*SPELLINGS.values(), _numeric_ids, _followers_name_nobody(None), _followers_name_nobody("")]
 )
 def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any]], None], writes: int) -> None:
-    cluster = Plain(spell=spell, writes=writes)
+    cluster = FakeGuideCluster(spell=spell, writes=writes)
     assert {(health.level, health.tolerance) for health in cluster.run(20)} == {(Health.HEALTHY, 1)}
     assert not cluster.state.not_understood_text
     assert not cluster.alerts()
@@ -571,7 +479,7 @@ def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any
 @pytest.mark.slow
 @pytest.mark.parametrize("spelling", SPELLINGS)
 def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
-    cluster = Plain(spell=SPELLINGS[spelling])
+    cluster = FakeGuideCluster(spell=SPELLINGS[spelling])
     cluster.writes = 0
     cluster.fail(["node1"])
     cluster.own = {"node2": {"state": "Candidate", "term": 2, "leader": ""}, "node3": {"term": 2, "leader": ""}}
@@ -579,7 +487,7 @@ def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
 
 
 def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
-    cluster = Plain(FIVE)
+    cluster = FakeGuideCluster(FIVE)
     cluster.own |= {node: {"state": "Nonvoter"} for node in FIVE[3:]}
     health = cluster.run(15)[-1]
     member = health.members["node4"]
@@ -593,16 +501,16 @@ def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
 
 
 def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(5)
     for node, uptime in (("node2", "3h"), ("node3", "2h")):
-        cluster.frame(_address(node), "uptime", {"current_uptime": uptime})
+        cluster.frame(address_of(node), "uptime", {"current_uptime": uptime})
     assert cluster.run(2)[-1].headline == "Two processes claim the id node2"
 
 
 def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_first() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(6)
     cluster.own["node2"] = {"state": "Candidate", "term": 2, "leader": ""}
@@ -612,7 +520,7 @@ def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_fir
 
 @pytest.mark.parametrize("third", ["node3", "node2"])
 def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node3"] = {"node_id": third}
     cluster.own["node2"] = {"peers": [*THREE, "node2"]}
     assert cluster.run(7)[-1].headline == "Two processes claim the id node2"
@@ -620,7 +528,7 @@ def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> 
 
 @pytest.mark.parametrize("uptimes_s", [(7_200, 7_195), (7_200, 1)], ids=["rounded", "just restarted"])
 def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ(uptimes_s: tuple[int, int]) -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(5)
     for node, uptime_s in zip(THREE[1:], uptimes_s, strict=True):
@@ -629,8 +537,8 @@ def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ
 
 
 def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() -> None:
-    cluster = Plain()
-    name = _address("node2")
+    cluster = FakeGuideCluster()
+    name = address_of("node2")
     pings_ns = []
     cluster.silent.add("node2")
     for delay_s in (0, 5, 10, 15, 20):
@@ -652,8 +560,8 @@ def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() ->
 
 
 def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
-    cluster = Plain()
-    name = _address("node2")
+    cluster = FakeGuideCluster()
+    name = address_of("node2")
     for is_answered in (True, False, False, True, True):
         cluster.text(name, PING_FRAME, Kind.SENT)
         if is_answered:

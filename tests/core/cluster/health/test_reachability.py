@@ -5,8 +5,8 @@ import pytest
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Diagnosis, Phase
 from tests.core.cluster.reporting import report, viewed, watched
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, latency, peer, types
-from tests.support.polled_cluster import PolledCluster
 
 
 def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> None:
@@ -158,7 +158,7 @@ def test_member_is_reachable_again_only_when_the_leader_hears_it() -> None:
 def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
     do_peers_reach_them: bool, level: Health
 ) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for name in "bc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
     if do_peers_reach_them:
@@ -172,7 +172,7 @@ def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
 
 @pytest.mark.parametrize("cut_s", [5, 6])
 def test_member_whose_partition_heals_is_not_unreachable_in_between(cut_s: int) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     # So soon, the count of its links does not show the cut.
     cluster.change("b", sends=False, leader="", syncs=0, commits=False)
     cluster.run(cut_s)
@@ -186,7 +186,7 @@ def test_member_whose_partition_heals_is_not_unreachable_in_between(cut_s: int) 
 
 @pytest.mark.slow
 def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
-    cluster = PolledCluster(5, calm_s=20)
+    cluster = FakeEtcdCluster(5, calm_s=20)
     cluster.change("b", cut="acde", leader="", syncs=0, commits=False)
     cluster.run(12)
     for name in "cde":
@@ -205,7 +205,7 @@ def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
 def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
     are_stopped: bool, has_status: bool
 ) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for name in "bc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED, diagnosis=Diagnosis.FORWARDED_PORT)
     cluster.change("a", has_status=has_status)

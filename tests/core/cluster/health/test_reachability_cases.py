@@ -15,12 +15,12 @@ from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.model.report import Role
-from tests.core.cluster.health.test_plain_servers import Plain
+from tests.core.cluster.health.guide_cluster import FakeGuideCluster
 from tests.core.cluster.reporting import report, watched
+from tests.replays.lab import replay
+from tests.replays.sequences import recording
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import NS, STOPPED, THREE, latency, peer, three_live
-from tests.support.polled_cluster import PolledCluster
-from tests.tools.lab import replay
-from tests.tools.sequences import recording
 
 NEEDED_BY: Final = {
     "silent": "plain-follower-killed-for-good",
@@ -84,7 +84,7 @@ def said(member: MemberHealth) -> tuple[str, str]:
 
 @pytest.mark.parametrize(("nodes", "reachability"), [(THREE, "partitioned"), (THREE[:2], "unknown")])
 def test_leader_without_responses_is_only_blamed_if_several_follow(nodes: tuple[str, ...], reachability: str) -> None:
-    leader = judged(Plain(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True))
+    leader = judged(FakeGuideCluster(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True))
     assert said(leader) == (reachability, "node1 is leader, but gets no responses.")
 
 
@@ -122,21 +122,21 @@ def test_member_that_fell_silent_soon_after_its_leader_lost_it_is_not_called_par
 
 
 def test_member_without_a_commit_index_misses_no_commits() -> None:
-    cluster = Plain()
+    cluster = FakeGuideCluster()
     cluster.own["node2"] = {"commit_index": None, "last_applied": None}
     assert not cluster.run(20)[-1].members["node2"].is_lost
 
 
 def test_unknown_role_of_a_majority_casts_no_doubt_on_a_follower() -> None:
-    cluster = Plain((*THREE, "node4"), writes=0)
+    cluster = FakeGuideCluster((*THREE, "node4"), writes=0)
     cluster.own["node3"] = cluster.own["node4"] = {"state": "Resting"}
     members = cluster.run(20)[-1].members
     assert [members[node].reachability for node in THREE[1:]] == [Reachability.REACHABLE, Reachability.UNKNOWN]
 
 
 def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> None:
-    gateways = Plain()
-    members = PolledCluster(calm_s=0)
+    gateways = FakeGuideCluster()
+    members = FakeEtcdCluster(calm_s=0)
     gateways.fail(THREE)
     members.change("c", is_learner=True)
     members.run(10)
@@ -152,7 +152,7 @@ def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> N
 def test_refused_connection_is_only_evidence_about_the_present_process(
     diagnosis: Diagnosis, is_added_again: bool, has_ended: bool
 ) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED, diagnosis=diagnosis)
     cluster.run(12)
     state = cluster.state
@@ -163,7 +163,7 @@ def test_refused_connection_is_only_evidence_about_the_present_process(
 
 
 def test_member_that_never_started_is_not_missed_among_the_links() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.more_members = [{"ID": "9"}]
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(12)
@@ -172,7 +172,7 @@ def test_member_that_never_started_is_not_missed_among_the_links() -> None:
 
 @pytest.mark.parametrize(("cause", "is_replaced"), [(Cause.REFUSED, True), (Cause.TIMEOUT, False)])
 def test_candidate_shows_that_a_leader_is_gone_only_if_its_process_has_ended(cause: Cause, is_replaced: bool) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.connect("a", Phase.BACKOFF, cause)
     cluster.load.per_second = 0
     cluster.change("bc", leader="", term=3)

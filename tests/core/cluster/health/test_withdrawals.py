@@ -9,15 +9,15 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import WITHDRAWAL
 from helios_desktop.core.timeline.faults import rows_of_incident
-from tests.core.cluster.health.test_outages import come_back, running_for_a_day
-from tests.core.cluster.health.test_plain_servers import Plain
+from tests.core.cluster.health.guide_cluster import FakeGuideCluster
+from tests.core.cluster.health.outages import come_back, running_for_a_day
+from tests.replays.lab.replay import replay_with_history
 from tests.support.fold_driver import NS, THREE
-from tests.tools.lab.replay import replay_with_history
 
 OLD_UPTIME_S = 86_440
 
 
-def in_alarm(silent: Collection[str] = THREE[1:], writes: int = 0) -> Plain:
+def in_alarm(silent: Collection[str] = THREE[1:], writes: int = 0) -> FakeGuideCluster:
     cluster = running_for_a_day(writes=writes)
     cluster.fail(silent)
     assert cluster.run(40)[-1].level is Health.CRITICAL

@@ -7,8 +7,8 @@ import pytest
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import report, watched
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer
-from tests.support.polled_cluster import PolledCluster
 
 
 def lead(driver: FoldDriver, commit: int, last_log: int) -> Writes:
@@ -81,7 +81,7 @@ def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum(
 @pytest.mark.slow
 @pytest.mark.parametrize("login_s", range(1, 9))
 def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int) -> None:
-    cluster = PolledCluster(calm_s=0, connecting="bc")
+    cluster = FakeEtcdCluster(calm_s=0, connecting="bc")
     levels = []
     for second in range(15):
         if second == login_s:
@@ -93,7 +93,7 @@ def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int
 
 
 def test_start_says_what_the_monitor_is_waiting_for() -> None:
-    cluster = PolledCluster(calm_s=1, connecting="bc")
+    cluster = FakeEtcdCluster(calm_s=1, connecting="bc")
     waiting = "The next reports will show whether writes work."
     assert cluster.state.health.detail == f"Connecting to b and c. {waiting}"
     for name in "bc":
@@ -103,7 +103,7 @@ def test_start_says_what_the_monitor_is_waiting_for() -> None:
 
 
 def test_cluster_is_not_healthy_while_a_status_is_overdue() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     del cluster.epochs["c:1"]  # only its peers still get its messages
     cluster.run(3)
     health = cluster.state.health
@@ -112,7 +112,7 @@ def test_cluster_is_not_healthy_while_a_status_is_overdue() -> None:
 
 
 def test_members_that_wait_alike_are_all_named() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", responds=False)
     cluster.change("bc", commits=False)
     cluster.run(6)
@@ -121,7 +121,7 @@ def test_members_that_wait_alike_are_all_named() -> None:
 
 @pytest.mark.parametrize("are_applied", [False, True])
 def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_ones(are_applied: bool) -> None:
-    cluster = PolledCluster(calm_s=11)  # it ends with metrics, which are current for longer than a status
+    cluster = FakeEtcdCluster(calm_s=11)  # it ends with metrics, which are current for longer than a status
     del cluster.epochs["a:1"]  # its status is missing, but its peers do not miss it yet
     cluster.run(1)
     cluster.load.per_second *= are_applied
@@ -162,7 +162,7 @@ def test_leader_that_commits_without_a_majority_is_named_and_its_writes_count() 
 
 @pytest.mark.slow
 def test_stall_is_not_over_as_soon_as_its_clients_give_up() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     cluster.change("abc", pending=20)
     cluster.run(12)

@@ -20,8 +20,8 @@ from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import START_S, STOPPED, FoldDriver, latency, peer, three_live
-from tests.support.polled_cluster import PolledCluster
 
 RATE = SeriesKey("commit_rate", "", "value")
 
@@ -444,7 +444,7 @@ def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
 
 
 def test_rates_of_a_follower_are_not_connected_to_those_of_the_leader() -> None:
-    cluster = PolledCluster(calm_s=3, connecting="a")
+    cluster = FakeEtcdCluster(calm_s=3, connecting="a")
     cluster.connect("a")
     cluster.run(8)
     cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.real_faults import real_fault
 
 
@@ -37,7 +37,7 @@ def test_freeze_after_a_restart_is_a_fault_of_its_own(
 
 @pytest.mark.slow
 def test_restarts_in_turn_are_each_a_warning() -> None:
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     for node, started_s in (("b", 30), ("c", 70)):
         cluster.change(node, responds=False)
         cluster.run(10)
@@ -57,7 +57,7 @@ def test_restarts_in_turn_are_each_a_warning() -> None:
     ],
 )
 def test_member_that_is_lost_after_the_restart_of_another_is_named(cause: Cause, headline: str) -> None:
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", responds=False)
     cluster.run(10)
     cluster.change("b", responds=True, started_s=30)

@@ -6,11 +6,11 @@ from msgspec.structs import replace
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_protocol.timestamps import NS
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.present_certificate("a", 1)
     cluster.run(2)
     cluster.change("abc", leader="b", term=3)
@@ -19,7 +19,7 @@ def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -
 
 
 def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
-    class ByAlias(PolledCluster):
+    class ByAlias(FakeEtcdCluster):
         def see(self, observation: Observation) -> tuple[Event, ...]:
             return super().see(replace(observation, observer=observation.observer.removesuffix(":1")))
 
@@ -30,7 +30,7 @@ def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
 
 
 def test_incident_names_the_new_leader_after_its_second_fault() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(8)
     cluster.connect("c")
@@ -47,7 +47,7 @@ def test_incident_names_the_new_leader_after_its_second_fault() -> None:
 @pytest.mark.parametrize("missing", [0, 1, 40])
 @pytest.mark.parametrize("term", [2, 1])
 def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: int, term: int) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     for name in "abc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
@@ -62,7 +62,7 @@ def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: i
 
 
 def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still_name_it() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", leader="")
     cluster.load.per_second = 0
     cluster.change("bc", responds=False)
@@ -75,7 +75,7 @@ def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still
 
 @pytest.mark.slow
 def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", syncs=0, sends=False, commits=False, pending=3)
     cluster.run(12)
     cluster.change("c", syncs=10, sends=True, commits=True, pending=0)
@@ -88,7 +88,7 @@ def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago
 @pytest.mark.slow
 @pytest.mark.parametrize("interval_s", [6, 40, 120])
 def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
-    cluster = PolledCluster(calm_s=10)
+    cluster = FakeEtcdCluster(calm_s=10)
     for count in range(1, 5):
         cluster.run(interval_s)
         cluster.change("c", started_s=10 + count * interval_s)
@@ -102,7 +102,7 @@ def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
 
 @pytest.mark.parametrize(("failed", "troubled"), [(6, ("c",)), (0, ("a", "b", "c"))])
 def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: int, troubled: tuple[str, ...]) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for pending in (15, 12, 9):
         cluster.change("c", pending=pending, failed=failed)
         cluster.run(2)
@@ -111,7 +111,7 @@ def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: 
 
 
 def test_bad_network_is_not_over_after_a_few_calm_seconds() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for pending in (15, 12, 9, 12):
         cluster.change("c", pending=pending)
         cluster.run(2)
@@ -123,7 +123,7 @@ def test_bad_network_is_not_over_after_a_few_calm_seconds() -> None:
 
 
 def test_slow_writes_and_no_tolerance_are_no_contrast() -> None:
-    cluster = PolledCluster(size=1)
+    cluster = FakeEtcdCluster(size=1)
     for pending in (15, 12, 9):
         cluster.change("a", pending=pending, sync_ms=400)
         cluster.run(2)
@@ -131,7 +131,7 @@ def test_slow_writes_and_no_tolerance_are_no_contrast() -> None:
 
 
 def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_later() -> None:
-    cluster = PolledCluster(calm_s=10)
+    cluster = FakeEtcdCluster(calm_s=10)
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(28)
     cluster.change("c", started_s=30)
@@ -144,7 +144,7 @@ def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_l
 
 @pytest.mark.slow
 def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() -> None:
-    cluster = PolledCluster(calm_s=4, connecting="c")
+    cluster = FakeEtcdCluster(calm_s=4, connecting="c")
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(26)
     cluster.change("c", started_s=26)
@@ -155,7 +155,7 @@ def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() ->
 
 @pytest.mark.parametrize("calm_s", [0, 10])
 def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int) -> None:
-    cluster = PolledCluster(calm_s=calm_s, connecting="" if calm_s else "c")
+    cluster = FakeEtcdCluster(calm_s=calm_s, connecting="" if calm_s else "c")
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(15)
     (incident,) = cluster.incidents
@@ -165,7 +165,7 @@ def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int)
 
 
 def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", is_defragmenting=True)
     cluster.run(8)
     assert [incident.is_planned for incident in cluster.incidents] == [True]
@@ -175,7 +175,7 @@ def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
 
 
 def test_member_that_is_lost_during_a_long_outage_does_not_explain_it() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     cluster.change("abc", leader="")
     cluster.run(40)
@@ -185,7 +185,7 @@ def test_member_that_is_lost_during_a_long_outage_does_not_explain_it() -> None:
 
 
 def test_member_that_is_partitioned_and_then_stopped_has_one_fault_after_the_other() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", leader="", cut="ab", commits=False)
     cluster.run(25)
     stopped_ns = cluster.now_ns

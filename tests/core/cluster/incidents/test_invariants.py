@@ -21,8 +21,8 @@ from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reac
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import tick
 from helios_protocol.timestamps import NS
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.examples import examples
-from tests.support.polled_cluster import PolledCluster
 
 LOSSES: Final = ("stopped", "frozen", "unreachable", "partitioned")
 CRITICAL: Final = ("no_leader", "data_lost")
@@ -32,7 +32,7 @@ class Findings:
     """Groups given findings about a cluster whose reports always look current, and checks its alerts."""
 
     def __init__(self) -> None:
-        self.state = PolledCluster().state
+        self.state = FakeEtcdCluster().state
         self._evidence = Evidence(self.state)
         self._alerts = Alerts()
         self.incidents: dict[tuple[str, int], Incident] = {}

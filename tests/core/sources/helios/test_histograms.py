@@ -12,7 +12,7 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import CustomMetrics, Metric
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
-from tests.support.captured_cluster import RealCluster
+from tests.support.captured_cluster import FakeGoCluster
 
 
 async def test_histogram_is_requested_by_its_escaped_name() -> None:
@@ -37,7 +37,7 @@ def test_four_histograms_take_turns_although_they_are_not_found() -> None:
 
 
 def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
-    cluster = RealCluster()
+    cluster = FakeGoCluster()
     cluster.open()
     fake = cluster.fake
     metric = {"name": "put_s", "type": "histogram", "value": 2}

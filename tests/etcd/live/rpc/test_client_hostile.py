@@ -20,8 +20,8 @@ from helios_desktop.etcd.live.responses import MemberList, parse
 from helios_desktop.etcd.live.routes.direct import DirectRoute
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
-from tests.etcd.live import hostile_member as hostile
-from tests.etcd.live.hostile_member import ON_CALLS, ON_MEMBER_LISTS, Asked, Frame, Respond, honest, serving
+from tests.support.etcd import hostile_member as hostile
+from tests.support.etcd.hostile_member import ON_CALLS, ON_MEMBER_LISTS, Asked, Frame, Respond, honest, serving
 from tests.support.examples import examples
 
 

@@ -4,12 +4,12 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize("missing", [1, -1])
 def test_member_with_another_revision_than_the_majority_is_named(missing: int) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", missing_revisions=missing)
     cluster.run(4)
     assert cluster.state.health.level == Health.CRITICAL
@@ -20,7 +20,7 @@ def test_member_with_another_revision_than_the_majority_is_named(missing: int) -
 
 
 def test_revision_that_was_read_too_early_is_no_difference() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for missing in (1, 1, 0) * 4:
         cluster.change("c", missing_revisions=missing)
         cluster.run(1)
@@ -28,7 +28,7 @@ def test_revision_that_was_read_too_early_is_no_difference() -> None:
 
 
 def test_difference_is_not_over_because_the_member_is_gone() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", missing_revisions=1)
     cluster.run(4)
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
@@ -37,7 +37,7 @@ def test_difference_is_not_over_because_the_member_is_gone() -> None:
 
 
 def test_alarm_blames_no_member() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("abc", errors=("memberID:2 alarm:CORRUPT ",))
     cluster.run(3)
     assert cluster.state.health.headline == "Data differs within the cluster"

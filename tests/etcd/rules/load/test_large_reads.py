@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.formatting import MB
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ from tests.support.polled_cluster import PolledCluster
     ],
 )
 def test_only_large_reads_that_harm_are_found(used_mb: int, measured: dict[str, int], *, is_found: bool) -> None:
-    cluster = PolledCluster(1, calm_s=0)
+    cluster = FakeEtcdCluster(1, calm_s=0)
     cluster.change("a", used=used_mb * MB, size=used_mb * MB, measured={"memory_bytes": 190 * MB})
     cluster.run(10)
     cluster.change("a", measured={"client_bytes": 200 * MB, "memory_bytes": 976 * MB} | measured)

@@ -1,16 +1,16 @@
 """Watchers that pile up. The lab has a fast leak."""
 
 from helios_desktop.core.model.formatting import MB
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
-def watch(cluster: PolledCluster, names: str, watchers: int, seconds: int) -> None:
+def watch(cluster: FakeEtcdCluster, names: str, watchers: int, seconds: int) -> None:
     cluster.change(names, measured={"watchers": watchers, "memory_bytes": 100 * MB + 5_000 * watchers})
     cluster.run(seconds)
 
 
 def test_slow_leak_of_watchers_is_found_and_ends_with_its_client() -> None:
-    cluster = PolledCluster(1, calm_s=0)
+    cluster = FakeEtcdCluster(1, calm_s=0)
     for minute in range(47):
         watch(cluster, "a", 30_000 + 60 * minute, 0)
         cluster.hurry(60)
@@ -20,7 +20,7 @@ def test_slow_leak_of_watchers_is_found_and_ends_with_its_client() -> None:
 
 
 def test_jump_counts_unless_the_watchers_come_from_other_members() -> None:
-    cluster = PolledCluster(calm_s=0)
+    cluster = FakeEtcdCluster(calm_s=0)
     watch(cluster, "abc", 15_000, 10)
     watch(cluster, "bc", 0, 0)
     watch(cluster, "a", 45_000, 10)

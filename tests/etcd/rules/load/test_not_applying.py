@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("step", "cause"), [(3, "overload"), (-3, "not_applying")])
 def test_member_that_applies_again_is_overloaded_unless_it_catches_up(step: int, cause: str) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", applies=False)
     cluster.run(8)
     for second in range(8):

@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("sync_ms", "cause"), [(2, "overload"), (400, "slow_disk")])
 def test_member_that_is_behind_is_overloaded_only_with_a_fast_disk(sync_ms: float, cause: str) -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", sync_ms=sync_ms)
     for unapplied in range(4, 32, 4):
         cluster.change("a", unapplied=unapplied)
@@ -16,7 +16,7 @@ def test_member_that_is_behind_is_overloaded_only_with_a_fast_disk(sync_ms: floa
 
 
 def test_entry_in_flight_is_no_overload() -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", unapplied=1)
     cluster.run(10)
     assert cluster.findings == []

@@ -4,12 +4,12 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("version", "level"), [("3.6.4", Health.DEGRADED), ("3.5.100", Health.HEALTHY)])
 def test_older_members_are_named_an_hour_after_the_last_restart(version: str, level: Health) -> None:
-    cluster = PolledCluster(calm_s=0)
+    cluster = FakeEtcdCluster(calm_s=0)
     cluster.change("b", version=version, started_s=-3_580)
     cluster.run(15)
     assert cluster.findings == []
@@ -23,7 +23,7 @@ def test_older_members_are_named_an_hour_after_the_last_restart(version: str, le
 
 
 def test_it_is_not_resolved_while_the_member_that_differs_is_down() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", version="3.6.4")
     cluster.run(5)
     cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)

@@ -4,13 +4,13 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
 
 
 def test_followers_that_are_cut_from_each_other_are_named() -> None:
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="c")
     cluster.run(8)
     assert cluster.found == [("broken_link", "bc")]
@@ -24,7 +24,7 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
 
 
 def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -> None:
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="ac", leader="", syncs=0, commits=False)
     cluster.run(20)
     cluster.change("b", cut="", leader="a", syncs=10, commits=True)
@@ -33,7 +33,7 @@ def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -
 
 
 def test_links_that_return_later_than_their_member_are_no_second_incident() -> None:
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="ac", leader="", syncs=0, commits=False)
     cluster.run(20)
     cluster.change("b", cut="c", leader="a", syncs=10, commits=True)
@@ -44,7 +44,7 @@ def test_links_that_return_later_than_their_member_are_no_second_incident() -> N
 
 
 def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="ac")
     cluster.run(2)
     cluster.change("b", leader="", syncs=0, commits=False)
@@ -54,15 +54,15 @@ def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
 
 
 def test_member_that_all_failing_links_have_in_common_is_named_alone() -> None:
-    cluster = PolledCluster(size=5, calm_s=20)
+    cluster = FakeEtcdCluster(size=5, calm_s=20)
     cluster.change("b", cut="cd")
     cluster.run(14)
     assert cluster.found == [("broken_link", "b")]
 
 
-def after_power_loss(stale: str) -> PolledCluster:
+def after_power_loss(stale: str) -> FakeEtcdCluster:
     """Member c has just come back, and these members keep their old connections to it."""
-    cluster = PolledCluster(calm_s=20)
+    cluster = FakeEtcdCluster(calm_s=20)
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(20)
     cluster.change(stale, stale="c")
@@ -90,7 +90,7 @@ def test_full_count_of_links_does_not_shorten_the_two_minutes() -> None:
 
 
 def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back() -> None:
-    cluster = PolledCluster(5, calm_s=20)
+    cluster = FakeEtcdCluster(5, calm_s=20)
     cluster.change("d", cut="e")
     cluster.run(12)
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)

@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("followers", "named"), [("b", "b"), ("bc", "a")])
 def test_followers_that_get_no_entries_are_named_but_only_the_leader_if_all_do(followers: str, named: str) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change(followers, syncs=0, commits=False)
     if followers == "bc":
         cluster.change("a", commits=False, pending=4)

@@ -3,13 +3,13 @@
 import pytest
 
 from helios_desktop.core.model.health import Health
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
 
 
-def publishing(names: str, *values_ms: float) -> PolledCluster:
-    cluster = PolledCluster(calm_s=2)
+def publishing(names: str, *values_ms: float) -> FakeEtcdCluster:
+    cluster = FakeEtcdCluster(calm_s=2)
     for ms in values_ms:
         cluster.change(names, round_trip_ms=ms)
         cluster.run(30)
@@ -38,7 +38,7 @@ def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link()
 
 @pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
 def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster(calm_s: int, is_over: bool) -> None:
-    cluster = PolledCluster(calm_s=calm_s)
+    cluster = FakeEtcdCluster(calm_s=calm_s)
     cluster.load.per_second = 10
     cluster.change("abc", pending=2)
     cluster.run(10)

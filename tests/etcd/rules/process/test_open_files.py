@@ -2,11 +2,11 @@
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", measured={"open_files": 830, "max_open_files": 1_024})
     cluster.run(4)
     assert cluster.found == [("open_files", "b")]
@@ -20,7 +20,7 @@ def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
 
 
 def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for measured in ({"open_files": 1_020, "max_open_files": 1_024}, {"max_open_files": 1_024}):
         cluster.change("b", measured=measured)
         cluster.run(10)
@@ -29,7 +29,7 @@ def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
 
 
 def test_cluster_is_not_called_healthy_while_a_member_without_metrics_serves_no_new_connection() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.connect("b", Phase.BACKOFF, Cause.NO_RESPONSE)
     cluster.change("b", responds=True)  # to its peers
     cluster.run(6)

@@ -5,12 +5,12 @@ import re
 import pytest
 from msgspec.structs import replace
 
-from tests.support.polled_cluster import PolledCluster
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run, replay
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run, replay
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_starved_leader_is_not_blamed_on_its_disk() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", took_ms=400, sync_ms=300)
     cluster.run(12)
     assert cluster.found == [("starved", "a")]
@@ -20,7 +20,7 @@ def test_starved_leader_is_not_blamed_on_its_disk() -> None:
 
 
 def test_one_late_response_is_nothing() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", took_ms=400)
     cluster.run(1)
     cluster.change("a", took_ms=1)
@@ -29,7 +29,7 @@ def test_one_late_response_is_nothing() -> None:
 
 
 def test_busy_monitor_blames_no_member() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("abc", took_ms=180)
     cluster.run(12)
     assert cluster.findings == []

@@ -3,7 +3,7 @@
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability
 from tests.support.etcd.captures import state_at
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_member_that_is_defragmented_is_not_lost() -> None:
@@ -16,7 +16,7 @@ def test_member_that_is_defragmented_is_not_lost() -> None:
 
 
 def test_defragmentation_is_a_calm_line_although_nothing_is_applied() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", is_defragmenting=True, applies=False)
     cluster.run(10)
     assert cluster.found == [("defragmentation", "b")]

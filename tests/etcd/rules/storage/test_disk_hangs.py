@@ -3,11 +3,11 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_follower_whose_disk_hangs_is_one_probable_incident() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", syncs=0, sends=False, commits=False)
     cluster.run(8)
     assert cluster.state.health.headline == "The disk of b probably hangs"
@@ -18,7 +18,7 @@ def test_follower_whose_disk_hangs_is_one_probable_incident() -> None:
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_idle_member_does_not_hang(size: int) -> None:
-    cluster = PolledCluster(size)
+    cluster = FakeEtcdCluster(size)
     cluster.load.per_second = 0
     cluster.run(2)
     cluster.change("abc"[:size], syncs=0)
@@ -27,7 +27,7 @@ def test_idle_member_does_not_hang(size: int) -> None:
 
 
 def test_single_member_is_not_well_again_because_its_clients_gave_up() -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", syncs=0, commits=False, pending=3)
     cluster.run(8)
     assert cluster.found == [("disk_hangs", "a")]
@@ -37,7 +37,7 @@ def test_single_member_is_not_well_again_because_its_clients_gave_up() -> None:
 
 
 def test_member_that_is_cut_off_does_not_hang() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", syncs=0, commits=False, cut="ac", leader="", pending=3)
     cluster.run(12)
     assert cluster.found == [("partitioned", "b")]
@@ -47,7 +47,7 @@ def test_member_that_is_cut_off_does_not_hang() -> None:
 @pytest.mark.parametrize("pending", [0, 3])
 @pytest.mark.parametrize("cause", [Cause.REFUSED, Cause.TIMEOUT])
 def test_followers_that_wait_for_a_long_election_timeout_do_not_hang(cause: Cause, pending: int) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("bc", syncs=0, sends=False, commits=False, pending=pending)
     cluster.run(2)  # the last heartbeats arrive
     cluster.connect("a", Phase.BACKOFF, cause)
@@ -61,7 +61,7 @@ def test_followers_that_wait_for_a_long_election_timeout_do_not_hang(cause: Caus
 
 
 def test_disk_that_hangs_is_found_while_another_member_is_down() -> None:
-    cluster = PolledCluster(5)
+    cluster = FakeEtcdCluster(5)
     cluster.connect("e", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(20)
     cluster.change("b", syncs=0, sends=False, commits=False)

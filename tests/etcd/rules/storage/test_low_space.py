@@ -2,11 +2,11 @@
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
-from tests.support.polled_cluster import QUOTA, PolledCluster
+from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 
 
 def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
-    cluster = PolledCluster(1, calm_s=0)
+    cluster = FakeEtcdCluster(1, calm_s=0)
     for minute in range(17):
         cluster.change("a", used=1_400_000_000 + minute * 1_000_000, size=1_590_000_000)
         cluster.hurry(60)
@@ -25,7 +25,7 @@ def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
 
 
 def test_database_that_gets_full_has_not_recovered() -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", size=QUOTA - 1_000)
     cluster.run(22)
     assert cluster.incidents[0].severity is Severity.CRITICAL
@@ -35,7 +35,7 @@ def test_database_that_gets_full_has_not_recovered() -> None:
 
 
 def test_database_that_is_filled_at_once_has_one_critical_incident() -> None:
-    cluster = PolledCluster(1)
+    cluster = FakeEtcdCluster(1)
     cluster.change("a", size=QUOTA - 1_000)
     cluster.run(8)
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",))

@@ -3,12 +3,12 @@
 import pytest
 
 from helios_desktop.core.model.health import Health, Writes
-from tests.support.polled_cluster import QUOTA, PolledCluster
+from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("size", "detail"), [(QUOTA, "full database"), (1_000_000, "space alarm")])
 def test_alarm_is_critical_until_it_is_disarmed_but_a_small_database_is_not_full(size: int, detail: str) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=size)
     cluster.run(6)
     health = cluster.state.health

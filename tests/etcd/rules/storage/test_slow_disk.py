@@ -6,7 +6,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_protocol.timestamps import NS
 from tests.support.etcd.captures import played, state_at
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def incidents_of(name: str) -> list[Incident]:
@@ -36,7 +36,7 @@ def test_election_because_of_a_slow_disk_belongs_to_its_incident() -> None:
 
 
 def test_single_slow_write_is_no_slow_disk() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", syncs=1, sync_ms=3_000)
     cluster.run(2)
     cluster.change("b", syncs=10, sync_ms=2)
@@ -45,7 +45,7 @@ def test_single_slow_write_is_no_slow_disk() -> None:
 
 
 def test_disk_is_fast_again_only_after_fast_writes() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", sync_ms=400)
     cluster.run(6)
     cluster.load.per_second = 0
@@ -59,7 +59,7 @@ def test_disk_is_fast_again_only_after_fast_writes() -> None:
 
 
 def test_incident_ends_with_the_last_slow_measurement() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", sync_ms=400)
     cluster.run(11)
     repaired_ns = cluster.now_ns
@@ -73,7 +73,7 @@ def test_incident_ends_with_the_last_slow_measurement() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("period_s", [10, 20])
 def test_repeated_hiccups_of_all_disks_are_no_incident(period_s: int) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for _hiccup in range(5):
         cluster.change("abc", syncs=2, sync_ms=300)
         cluster.run(4)  # it falls into two measurements
@@ -84,7 +84,7 @@ def test_repeated_hiccups_of_all_disks_are_no_incident(period_s: int) -> None:
 
 @pytest.mark.parametrize(("sync_ms", "found"), [(25, []), (70, [("slow_disk", "b")])])
 def test_steady_latency_is_slow_only_far_above_that_of_cloud_disks(sync_ms: int, found: list[tuple[str, str]]) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("b", sync_ms=sync_ms)
     cluster.run(8)
     assert cluster.found == found

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.model.formatting import MB
-from tests.support.polled_cluster import QUOTA, PolledCluster
+from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
 
@@ -15,8 +15,8 @@ Course = Callable[[int], tuple[float, int, int | None]]
 WRITES_PER_S = 100
 
 
-def after(course: Course, minutes: int, step_s: int = 20) -> PolledCluster:
-    cluster = PolledCluster(1, calm_s=0)
+def after(course: Course, minutes: int, step_s: int = 20) -> FakeEtcdCluster:
+    cluster = FakeEtcdCluster(1, calm_s=0)
     cluster.load.index = 10_000_000
     cluster.load.per_second = WRITES_PER_S
     size = 0
@@ -31,7 +31,7 @@ def after(course: Course, minutes: int, step_s: int = 20) -> PolledCluster:
     return cluster
 
 
-def actions(cluster: PolledCluster) -> list[str]:
+def actions(cluster: FakeEtcdCluster) -> list[str]:
     found = " ".join(step.what for step in steps(cluster.incidents[-1], cluster.state, str)).lower().split()
     return [word for word in found if word in ("delete", "compact", "defragment", "disarm")]
 
@@ -74,7 +74,7 @@ def test_harmless_growth_is_no_incident(course: Course) -> None:
     ],
 )
 def test_advice_for_a_full_database_fits_what_fills_it(keys: int, used: int, expected: list[str]) -> None:
-    cluster = PolledCluster(1, calm_s=0)
+    cluster = FakeEtcdCluster(1, calm_s=0)
     cluster.load.index = 100_000
     measured = {"keys": keys, "compact_revision": 0}
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",), size=QUOTA, used=used, measured=measured)

@@ -1,11 +1,11 @@
 """Certificates that expire soon."""
 
 from helios_desktop.core.model.event_types import Severity
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     severities = []
     for days in (40, 20, 5):
         cluster.present_certificate("b", days)
@@ -16,7 +16,7 @@ def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() 
 
 
 def test_incident_lasts_until_each_member_has_presented_a_new_certificate() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.present_certificate("b", 20)
     cluster.run(3)
     cluster.present_certificate("c", 10)

@@ -19,7 +19,7 @@ from helios_desktop.service.overview import Overview
 from helios_desktop.service.recorder.nats.shared_overview import describe_shared, pack_overview
 from helios_desktop.service.recorder.nats.storage import SharingError, pack
 from helios_desktop.service.recorder.readiness import Check
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 
 pytestmark = pytest.mark.slow
 

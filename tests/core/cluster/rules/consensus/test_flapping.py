@@ -4,13 +4,13 @@ import pytest
 
 from helios_desktop.core.cluster.view import end_hindsight
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
 
 
 def test_elections_are_one_incident_with_their_count() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for term, leader in enumerate("bcabc", 3):
         assert (("flapping", "") in cluster.found) is (term > 5)
         cluster.change("abc", leader=leader, term=term)
@@ -23,7 +23,7 @@ def test_elections_are_one_incident_with_their_count() -> None:
 
 @pytest.mark.parametrize(("size", "restarted"), [(1, ""), (1, "a"), (2, "b"), (3, "a"), (3, "bc")])
 def test_elections_that_restarts_explain_are_stable_also_when_the_leader_stops(size: int, restarted: str) -> None:
-    cluster = PolledCluster(size)
+    cluster = FakeEtcdCluster(size)
     for term in range(3, 7):
         cluster.change(restarted, started_s=10 * (term - 2))
         cluster.change("abc"[:size], term=term)
@@ -34,7 +34,7 @@ def test_elections_that_restarts_explain_are_stable_also_when_the_leader_stops(s
 
 
 def test_restarts_of_one_follower_explain_no_election() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for term in range(3, 6):
         cluster.change("c", started_s=10 * (term - 2))
         cluster.change("abc", term=term)
@@ -43,7 +43,7 @@ def test_restarts_of_one_follower_explain_no_election() -> None:
 
 
 def test_elections_from_the_logs_are_not_judged_again() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for term in range(3, 7):
         cluster.change("a", started_s=10 * (term - 2))
         cluster.change("abc", term=term)

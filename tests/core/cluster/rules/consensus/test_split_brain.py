@@ -1,11 +1,11 @@
 """Two leaders at once."""
 
 from helios_desktop.core.model.health import Health
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_two_leaders_of_one_term() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", leader="c")
     cluster.run(3)
     assert cluster.state.health.level == Health.CRITICAL
@@ -13,14 +13,14 @@ def test_two_leaders_of_one_term() -> None:
 
 
 def test_forced_cluster_beside_the_old_one_is_a_split_brain_and_not_different_data() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", leader="c", term=3, listed="c", cut="ab", missing_revisions=4)
     cluster.run(12)
     assert cluster.findings == [("split_brain", "ac", False)]
 
 
 def test_old_leader_that_missed_its_removal_is_no_split_brain() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("a", commits=False, syncs=0, sends=False)
     cluster.change("bc", leader="b", term=3, listed="bc")
     cluster.run(15)

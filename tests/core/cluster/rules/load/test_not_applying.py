@@ -1,10 +1,10 @@
 """A member commits, but applies nothing."""
 
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_member_that_applies_nothing_is_one_incident() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.change("c", applies=False)
     cluster.run(8)
     assert cluster.found == [("not_applying", "c")]

@@ -2,11 +2,11 @@
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_learner_that_has_caught_up_is_a_note_after_a_minute() -> None:
-    cluster = PolledCluster(2, calm_s=0)
+    cluster = FakeEtcdCluster(2, calm_s=0)
     cluster.change("b", is_learner=True)
     cluster.run(50)
     assert cluster.findings == []

@@ -1,11 +1,11 @@
 """A member that was added, and never runs."""
 
 from helios_desktop.core.model.health import Health
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_new_member_is_planned_work_for_a_minute() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.load.more_members.append({"ID": "9", "peerURLs": ["http://d:2"]})
     cluster.run(50)
     assert [finding.cause for finding in cluster.state.health.findings] == ["membership_change"]

@@ -5,11 +5,11 @@ import pytest
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def test_address_of_another_cluster_is_ignored_and_named() -> None:
-    cluster = PolledCluster(2)
+    cluster = FakeEtcdCluster(2)
     cluster.connect("x")
     header = {"member_id": "3", "cluster_id": "8"}
     cluster.respond("x", MEMBER_LIST, {"header": header, "members": [{"ID": "3", "name": "a"}]})
@@ -26,7 +26,7 @@ def test_address_of_another_cluster_is_ignored_and_named() -> None:
 
 @pytest.mark.parametrize("is_connected", [False, True])
 def test_member_without_a_status_yet_decides_the_cluster_while_it_is_connected(*, is_connected: bool) -> None:
-    cluster = PolledCluster(2, calm_s=0)
+    cluster = FakeEtcdCluster(2, calm_s=0)
     for number, name in enumerate("ab", 1):
         header = {"member_id": str(number), "cluster_id": str(number)}
         cluster.respond(name, MEMBER_LIST, {"header": header, "members": [{"ID": str(number), "name": name}]})

@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("apart_s", "is_lossy"), [(5, True), (25, False)])
 def test_follower_that_drops_out_twice_in_20_s_loses_packets(apart_s: int, *, is_lossy: bool) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for following_s in (apart_s, 2):
         cluster.change("c", leader="")
         cluster.run(1)

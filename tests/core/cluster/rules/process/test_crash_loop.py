@@ -3,13 +3,13 @@
 import pytest
 
 from helios_protocol.timestamps import NS
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("ran_s", "is_loop"), [(20, True), (200, False)])
 def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int, is_loop: bool) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     began_ns = cluster.now_ns - 10 * NS
     for seconds in (10, ran_s, 10):
         cluster.change("c", started_s=(cluster.now_ns - began_ns) // NS)
@@ -19,7 +19,7 @@ def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int,
 
 @pytest.mark.parametrize(("turns", "looping"), [("a b c", ""), ("a b c a", ""), ("abc abc", ""), ("a b c a b", "ab")])
 def test_repeated_restarts_in_turn_are_a_loop_but_a_rolling_restart_is_not(turns: str, looping: str) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for turn, names in enumerate(turns.split(), 1):
         cluster.change(names, started_s=10 * turn)
         cluster.run(10)

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.polled_cluster import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(
@@ -12,14 +12,14 @@ from tests.support.polled_cluster import PolledCluster
     [(Cause.REFUSED, "probably down"), (Cause.NO_RESPONSE, "probably frozen"), (Cause.TIMEOUT, "unreachable")],
 )
 def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str) -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.connect("c", Phase.BACKOFF, failure)
     cluster.run(15)
     assert [(incident.main.cause_text, incident.nodes) for incident in cluster.incidents] == [(cause, ("c",))]
 
 
 def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(15)
     cluster.connect("c")
@@ -28,7 +28,7 @@ def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
 
 
 def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for name in "abc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
     cluster.run(5)
@@ -37,7 +37,7 @@ def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
 
 
 def test_incident_has_the_fewest_votes() -> None:
-    cluster = PolledCluster()
+    cluster = FakeEtcdCluster()
     for name in "cb":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
         cluster.run(20)

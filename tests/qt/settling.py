@@ -1,0 +1,24 @@
+"""Waits until the window has loaded and drawn all that it shows."""
+
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.qt.graphs import drawn
+from tests.support.waiting import until
+from tests.tools.pictures import is_loaded
+
+
+async def settle(window: MainWindow) -> None:
+    charts = window.panels.charts
+    own = Qt.FindChildOption.FindDirectChildrenOnly
+    delays = [
+        timer for part in (charts, window.panels.timeline.header) for timer in part.findChildren(QTimer, options=own)
+    ]
+    for _turn in range(2):
+        await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in delays))
+        await window.view.navigator._tasks.wait()
+        window.pacer.refresh()
+        await charts.tasks.wait()
+        await until(lambda: not drawn(charts).is_loading and is_loaded(window.panels.timeline))
+        QApplication.sendPostedEvents()

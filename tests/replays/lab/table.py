@@ -1,0 +1,174 @@
+"""The results as text: a table of all runs, and the course of one."""
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+from tests.replays.judging.statements import History, Row
+from tests.replays.lab.history_judge import judge_history
+from tests.replays.lab.judge import Score, judge
+from tests.replays.lab.logs import LogScore, judge_logs, logged_rows
+from tests.replays.lab.replay import Run, replay, replay_with_history
+from tests.replays.lab.truth import Truth, was_slow_before
+from tests.tools.lab.declaration import Expected
+
+_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11} |{:>21}  {}"
+_COLUMNS: Final = ("judged", "false", "unknown", "withdrawn", "stopped", "cause", "incidents")
+_LATE_COLUMNS: Final = ("late: false", "unknown", "verdict", "cause")
+_LEGEND: Final = (
+    "Seconds, except for incidents. -: it does not apply. Prometheus: its first new pending alert. "
+    "logs: the right cause that the members' logs show."
+)
+
+
+@dataclass(frozen=True)
+class Result:
+    """One run, with the rows of both monitors and their scores. `logs` is None if the members' logs were not kept."""
+
+    truth: Truth
+    expected: Expected
+    rows: Sequence[Row]
+    late_rows: Sequence[Row]
+    product: Score
+    late: Score
+    history: History
+    logged_rows: Sequence[Row] = ()
+    logs: LogScore | None = None
+
+    @property
+    def mistakes(self) -> list[str]:
+        """All that is false or wrong."""
+        logs = () if self.logs is None else (f"logs: {text}" for text in self.logs.wrong)
+        return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes), *logs]
+
+
+def result_of(run: Run, expected: Expected, slowdown: int = 1) -> Result:
+    """Fold and judge the observations of both monitors. Only the first has seen enough for a complete history."""
+    truth = run.truth
+    rows, history = replay_with_history(run.product, truth.zero_ns)
+    product = judge(truth, expected, rows, slowdown=slowdown)
+    product.wrong = list(dict.fromkeys([*product.wrong, *judge_history(truth, expected, history, slowdown)]))
+    late_rows = replay(run.late, truth.zero_ns)
+    late = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
+    return Result(truth, expected, rows, late_rows, product, late, history)
+
+
+def with_logs(result: Result, folder: Path) -> Result:
+    """Judge the members' logs in the folder of the run, too."""
+    rows = logged_rows(folder, result.truth.zero_ns)
+    return replace(result, logged_rows=rows, logs=judge_logs(result.truth, result.expected, rows, result.rows))
+
+
+def _logs(result: Result) -> str:
+    if result.logs is None:
+        return "-"
+    return "WRONG" if result.logs.wrong else "+".join(result.logs.causes) or ("none" if result.expected.causes else "-")
+
+
+def _time(seconds: float | None, *, applies: bool) -> str:
+    if not applies:
+        return "-"
+    return "never" if seconds is None else f"{seconds:.1f}"
+
+
+def first_pending(truth: Truth) -> str:
+    """Return when Prometheus first had an alert that it did not have before the fault."""
+    old = {alert.name for alert in truth.alerts or () if alert.at < 0}
+    times = [alert.at for alert in truth.alerts or () if alert.name not in old]
+    return _time(min(times, default=None), applies=truth.alerts is not None)
+
+
+def _verdict(result: Result) -> str:
+    notes = [*result.mistakes, *result.product.slow, *(f"late: {text}" for text in result.late.slow)]
+    if result.mistakes:
+        word = "WRONG"
+    elif notes:
+        word = "slow"
+    else:
+        word = "right"
+    if result.truth.late is not None and not result.late_rows:
+        notes.append("late: it could not connect")
+    if was_slow_before(result.truth):
+        notes.append("RUN IT AGAIN: the probe was slow before the fault")
+    cause = f" ({result.product.cause})" if result.product.cause else ""
+    return word + cause + (": " + "; ".join(notes) if notes else "")
+
+
+def table(results: Sequence[Result]) -> Iterator[str]:
+    """Yield a line per run, and the totals."""
+    yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "logs", "verdict")
+    for result in results:
+        item = result.product
+        late = result.late
+        has_cause = bool(result.expected.causes)
+        has_late = bool(result.late_rows)
+        yield _LINE.format(
+            result.truth.fault,
+            item.judged_s,
+            item.false_s,
+            item.unknown_s,
+            _time(item.withdrawn_s, applies=item.outage_s > 0),
+            _time(item.stopped_s, applies=item.outage_s > 0),
+            _time(item.named_s, applies=has_cause),
+            item.incidents,
+            late.false_s if has_late else "-",
+            late.unknown_s if has_late else "-",
+            _time(late.verdict_s, applies=has_late),
+            _time(late.named_s, applies=has_late and has_cause),
+            first_pending(result.truth),
+            _logs(result),
+            _verdict(result),
+        )
+    scores = [score for result in results for score in (result.product, result.late)]
+    yield _LEGEND
+    yield (
+        f"{sum(not result.mistakes for result in results)} of {len(results)} runs have no mistake. "
+        f"Of {sum(item.judged_s for item in scores)} judged seconds, {sum(item.false_s for item in scores)} are false "
+        f"and {sum(score.unknown_s for score in scores)} unknown."
+    )
+
+
+def _changes(lines: Iterable[tuple[float, str]]) -> Iterator[tuple[float, str]]:
+    """Leave out the lines that differ from the one before only in numbers."""
+    before = None
+    for at, text in lines:
+        words = re.sub(r"\b[\d.]+", "", text)
+        if words != before:
+            yield at, text
+        before = words
+
+
+def probe_lines(truth: Truth) -> Iterator[tuple[float, str]]:
+    """Yield the most frequent result of each member's writes per two seconds, whenever that changes."""
+    results: defaultdict[float, defaultdict[str, Counter[str]]] = defaultdict(lambda: defaultdict(Counter))
+    for write in truth.writes:
+        results[write.began // 2 * 2][write.node][write.error or ("ok" if write.is_fast else "slow")] += 1
+    return _changes(
+        (at, ", ".join(f"{node} {counts.most_common(1)[0][0]}" for node, counts in sorted(nodes.items())))
+        for at, nodes in results.items()
+    )
+
+
+def course(result: Result) -> Iterator[str]:
+    """Yield the truth, and what the monitors and Prometheus said, in order of time."""
+    truth = result.truth
+    lines = [(mark.at, "TRUTH", mark.text) for mark in truth.marks]
+    lines += [(at, "probe", text) for at, text in probe_lines(truth)]
+    lines += [(leader.since, "log", f"{leader.node} became leader") for leader in truth.leaders]
+    lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
+    lines += [(news.at, "alert", f"[{news.level}] {news.text}") for news in result.history.notifications]
+    for who, rows in (("product", result.rows), ("late", result.late_rows), ("logs", result.logged_rows)):
+        stated = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
+        lines += [(at, who, text) for at, text in _changes(stated)]
+        incidents: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)
+        for row in rows:
+            for item in row.incidents:
+                incidents[item.key].append((row.at, f"[{item.claim.cause}{', over' * item.is_over}] {item.sentence}"))
+        for number, versions in enumerate(incidents.values(), 1):
+            lines += [(at, f"{who}, incident {number}", text) for at, text in _changes(versions)]
+    yield f"=== {truth.fault}, which ends at {truth.end:.0f} s"
+    for at, who, text in sorted(lines, key=lambda line: line[0]):
+        yield f"{at:6.1f} {who}: {text}"

@@ -1,0 +1,71 @@
+"""A recording of each fault of the lab is judged with the present rules."""
+
+import lzma
+import re
+from typing import Final
+
+import pytest
+
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, Run, read_run, replay
+from tests.replays.lab.table import course, result_of
+from tests.tiers import slow_except
+from tests.tools.histories import CHANGED, lab_text, text_file
+from tests.tools.lab.catalogue import FAULTS
+from tests.tools.lab.slowed import slowed
+
+RUNS: Final = sorted({*FAULTS, *(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}"))})
+"""One of each fault, and other runs of them that once showed a mistake."""
+KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
+    # Only new clients cannot write, and the monitor keeps its connections.
+    "certificates-expire": ["no final incident has the outage of 40.2 s"],
+    # The alert is critical. The judge reads the health only at ticks, when the last status is 10 s old.
+    "late-timers-without-quorum": ["never critical"],
+    # etcd publishes round trips so late that the alert follows the repair.
+    "one-slow-link": ["no alert", "false alert at 118 s"],
+    # The member still applies writes, but no client gets a response in time.
+    "too-many-requests": ["no final incident has the outage of 25.0 s"],
+    "too-many-requests-on-a-busy-machine": ["no final incident has the outage of 23.2 s"],
+}
+"""What the product still gets wrong. Delete an entry when it is repaired."""
+SLOW_MISTAKES: Final = {
+    # Its polls mostly find one write in flight per member, as they can in a healthy cluster.
+    "packet-loss": ["member and cause are not named", "no final incident has the fault"],
+    # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
+    "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s", "no alert"],
+}
+"""What a monitor is known to get wrong instead, if it polls half as often."""
+
+
+@pytest.mark.parametrize("name", slow_except(RUNS, "power-off-leader", "split-two-three", "disk-hangs-leader"))
+def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
+    path = RECORDINGS / f"{name}{SUFFIX}"
+    assert path.exists(), "run the fault, and keep its recording: see docs/contributing/labs.md"
+    assert not re.search(rb"[ \"'](/home|/root|/tmp|/usr)/", lzma.decompress(path.read_bytes()))
+    run = read_run(path)
+    result = result_of(run, FAULTS[run.truth.fault].expected)
+    assert result.mistakes == KNOWN_MISTAKES.get(name, []), "\n".join(course(result))
+    assert lab_text(run, result.history) == text_file(path).read_text("utf-8"), CHANGED
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", RUNS)
+def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: str) -> None:
+    run = read_run(RECORDINGS / f"{name}{SUFFIX}")
+    run = Run(run.truth, list(slowed(run.product, 2)), list(slowed(run.late, 2)))
+    result = result_of(run, FAULTS[run.truth.fault].expected, slowdown=2)
+    assert result.mistakes == (KNOWN_MISTAKES | SLOW_MISTAKES).get(name, []), "\n".join(course(result))
+
+
+@pytest.mark.slow
+def test_broken_link_is_found_at_the_slowest_pace() -> None:
+    run = read_run(RECORDINGS / f"followers-cut{SUFFIX}")
+    run = Run(run.truth, list(slowed(run.product, 4)), [])
+    assert not result_of(run, FAULTS[run.truth.fault].expected, slowdown=4).product.mistakes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("slowdown", "shift"), [(2, 0), (2, 2), (4, 0), (4, 6)])
+def test_calm_cluster_stays_healthy_if_it_is_polled_less_often(slowdown: int, shift: int) -> None:
+    run = read_run(RECORDINGS / f"calm{SUFFIX}")
+    rows = replay(slowed(run.product, slowdown, shift), run.truth.zero_ns)
+    assert {(row.level, row.writes) for row in rows if 0 <= row.at < run.truth.end} == {("healthy", "working")}

@@ -1,0 +1,257 @@
+"""Compares the final incidents, the alerts and each second of a run with its truth. Faults may be grouped freely."""
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from enum import StrEnum
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.health import LOST
+from tests.replays.judging import checks
+from tests.replays.judging.statements import FinalFault, History, Notification, Period, Row, StatedOutage
+from tests.replays.sequences.plan import BLOCKED_KINDS, LOST_KINDS, REPORT_S, SequenceTruth, TrueFault
+from tests.tools.lab.declaration import EFFECTS
+
+NEAR_S: Final = 3
+"""A fault is named by a statement that is at most this far from it."""
+SETTLE_S: Final = 8
+"""For this time after the truth has changed, a monitor may still say what was true before."""
+RANGE_S: Final = 20
+"""By this much, each bound of a stated outage may miss its true length."""
+EARLY_S: Final = 10
+RECOVERY_S: Final = 30
+"""A stated fault can begin that much before the true fault, and end this much after it."""
+LONG_S: Final = 15
+LONG_SLOWNESS_S: Final = 90
+"""A lost member or an outage of that length needs an alert, and so does slowness of this length."""
+SHORT_SLOWNESS_S: Final = 45
+"""Less than this of slow disks within two minutes must send nothing."""
+
+_STOPPED: Final = frozenset({"stopped", "crash_loop"})
+_CUT: Final = frozenset({"partitioned", "broken_link", "packet_loss"})
+CAUSES: Final = {
+    **dict.fromkeys(("kill", "restart", "power_off"), _STOPPED),
+    **dict.fromkeys(("partition", "drop_sent", "drop_received"), _CUT),
+    **dict.fromkeys(BLOCKED_KINDS, frozenset[str]()),
+    "freeze": frozenset({"frozen"}),
+    "slow_disk": frozenset({"slow_disk", "slow_replication"}),
+    "loss": frozenset({"packet_loss", "broken_link", "slow_replication"}),
+    "quota": frozenset({"no_space", "no_compaction"}),
+    "stall": frozenset({"snapshot_stall"}),
+    "wipe": frozenset({"data_lost"}),
+    "membership": frozenset({"membership_change", "member_lists_differ"}),
+}
+_VAGUE: Final = frozenset({"unreachable", "silent", "unknown_state", "not_responding", "not_ready", "caught_up"})
+"""These name a member, but not why it has trouble."""
+_EFFECTS: Final = (EFFECTS | {"flapping"}) - _VAGUE
+
+
+class Verdict(StrEnum):
+    """Each visible fault gets one of the first four. All but the first two are mistakes."""
+
+    RIGHT = "right"
+    VAGUE = "only the member right"
+    MISSED = "missed"
+    WRONG_CAUSE = "wrong cause"
+    BLAMED = "healthy member blamed"
+    INVENTED = "invented fault of the cluster"
+    WRONG_TIME = "wrong time"
+    WRONG_OUTAGE = "outage outside its range"
+    WIDE_OUTAGE = "outage stated too widely"
+    ABSENT_OUTAGE = "outage absent"
+    OVERLAP = "overlapping incidents"
+    NO_ALERT = "long fault without an alert"
+    NO_CRITICAL_ALERT = "long outage without a critical alert"
+    FALSE_ALERT = "alert without a fault"
+    DOUBLE_ALERT = "two critical alerts at once"
+    FALSE_STATEMENT = "false statement"
+
+
+class Judgment(NamedTuple):
+    """A verdict, and what it is about."""
+
+    verdict: Verdict
+    about: object
+
+
+class FalseSeconds(NamedTuple):
+    """A statement, and the ticks at which it was made although it was false."""
+
+    statement: str
+    at: list[float]
+
+    def __str__(self) -> str:
+        return f"{self.statement} ({len(self.at)} s between {self.at[0]:.0f} and {self.at[-1]:.0f} s)"
+
+
+def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) -> list[Judgment]:
+    """`may_guess` is for etcd: a wrong cause is no mistake if it is only called probable."""
+    wrong = [
+        claimed
+        for claimed in history.faults
+        if checks.is_wrong_cause(claimed.claim, _true_causes(truth, claimed), may_guess=may_guess)
+    ]
+    return [
+        *(judgment for fault in _member_faults(truth) for judgment in _judge_fault(history, fault, wrong)),
+        *_false_faults(truth, history, wrong),
+        *_wrong_outages(truth, history),
+        *(Judgment(Verdict.OVERLAP, times) for times in checks.overlapping_incidents(history)),
+        *_wrong_alerts(truth, history),
+    ]
+
+
+def false_seconds(truth: SequenceTruth, rows: Iterable[Row]) -> list[Judgment]:
+    found: dict[str, list[float]] = {}
+    for row in rows:
+        if row.at < truth.end:
+            for statement in _false_statements(truth, row):
+                found.setdefault(statement, []).append(row.at)
+    return [Judgment(Verdict.FALSE_STATEMENT, FalseSeconds(*item)) for item in found.items()]
+
+
+def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
+    def is_settled(periods: Sequence[Period]) -> bool:
+        return any(period.since + SETTLE_S < row.at < period.until for period in periods)
+
+    def is_recent(periods: Sequence[Period]) -> bool:
+        return any(period.since - 1 < row.at < period.until + SETTLE_S for period in periods)
+
+    def faults(node: str, *kinds: str) -> list[TrueFault]:
+        return [fault for fault in truth.faults if fault.node == node and fault.kind in kinds]
+
+    # “Does not respond” leaves open that only the gateway is down, so commits do not contradict it.
+    silent = {node for claim in row.findings if claim.cause == "silent" for node in claim.nodes}
+    lost = {node for node, reachability in row.members.items() if reachability in LOST} - silent
+    is_majority_lost = 2 * len(lost) > len(row.members)
+    is_false = {"working": is_settled(truth.outages) or is_majority_lost, "stopped": not is_recent(truth.outages)}
+    disturbed = {node for node in row.members if is_recent(faults(node, *LOST_KINDS, "loss"))}
+    disturbed |= {node for node in silent if is_recent(faults(node, *BLOCKED_KINDS))}
+    return checks.false_statements(
+        row,
+        is_writes_false=is_false.get(row.writes, False),
+        up=row.members.keys() - disturbed,
+        down=[node for node in row.members if is_settled(faults(node, *LOST_KINDS))],
+    )
+
+
+def mistakes(judgments: list[Judgment]) -> list[str]:
+    return [f"{verdict}: {about}" for verdict, about in judgments if verdict not in (Verdict.RIGHT, Verdict.VAGUE)]
+
+
+def _member_faults(truth: SequenceTruth) -> list[TrueFault]:
+    return [fault for fault in truth.faults if fault.kind not in BLOCKED_KINDS]
+
+
+def _faults_behind(truth: SequenceTruth, claimed: FinalFault) -> list[TrueFault]:
+    # That a node is not responding is also true if only its gateway has failed.
+    faults = truth.faults if claimed.cause == "silent" else _member_faults(truth)
+    return [fault for fault in faults if claimed.node in ("", fault.node) and fault.overlaps(claimed, REPORT_S)]
+
+
+def _true_causes(truth: SequenceTruth, claimed: FinalFault) -> frozenset[str]:
+    return _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, claimed)))
+
+
+def _judge_fault(history: History, fault: TrueFault, wrong: list[FinalFault]) -> Iterator[Judgment]:
+    own = [claimed for claimed in history.faults if claimed.node == fault.node and claimed.cause not in _EFFECTS]
+    near = [claimed for claimed in own if claimed.overlaps(fault, NEAR_S)]
+    if causes := sorted({claimed.cause for claimed in own if claimed.overlaps(fault, REPORT_S) and claimed in wrong}):
+        yield Judgment(Verdict.WRONG_CAUSE, f"{fault} is called {' and '.join(causes)}")
+    elif fault.is_visible and any(claimed.cause in CAUSES[fault.kind] for claimed in near):
+        yield Judgment(Verdict.RIGHT, fault)
+    elif fault.is_visible:
+        is_vague = any(claimed.is_probable or claimed.cause in _VAGUE for claimed in near)
+        yield Judgment(Verdict.VAGUE if is_vague else Verdict.MISSED, fault)
+
+
+def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault]) -> Iterator[Judgment]:
+    for claimed in history.faults:
+        behind = _faults_behind(truth, claimed)
+        if claimed.cause == "minority_commits":
+            lost = {fault.node for fault in behind if fault.kind in LOST_KINDS}
+            if 2 * len(lost) < truth.nodes or any(
+                true.since < claimed.since - SETTLE_S < true.until - SETTLE_S for true in truth.outages
+            ):
+                yield Judgment(Verdict.INVENTED, claimed)
+        elif claimed.cause in _EFFECTS:
+            if not any(claimed.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
+                yield Judgment(Verdict.INVENTED, claimed)
+        elif claimed.node and checks.healthy_members_blamed(claimed.claim, {fault.node for fault in behind}):
+            yield Judgment(Verdict.BLAMED, claimed)
+        elif not claimed.node and (not behind or claimed in wrong):
+            yield Judgment(Verdict.INVENTED, claimed)
+        elif (
+            claimed.since < min(fault.since for fault in behind) - EARLY_S
+            or min(claimed.until, truth.end) > max(fault.until for fault in behind) + RECOVERY_S
+        ):
+            yield Judgment(Verdict.WRONG_TIME, claimed)
+
+
+def _wrong_outages(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
+    visible = [true for true in truth.outages if true.is_visible]
+    yield from (Judgment(Verdict.ABSENT_OUTAGE, true) for true in checks.absent_outages(history, visible))
+    for true in visible:
+        stated = [claimed for claimed in history.outages if claimed.overlaps(true)]
+        if stated and all(claimed.shortest_s < true.until - max(0, true.since) - RANGE_S for claimed in stated):
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
+    for claimed in history.outages:
+        if (
+            true_s := checks.missed_length_s(claimed, truth.outages, truth.error_s, others=history.outages)
+        ) is not None:
+            yield Judgment(Verdict.WRONG_OUTAGE, f"{claimed} lasted {true_s:.1f} s")
+        elif _ends_too_late(truth, claimed):
+            true_s = max((true.length_s for true in truth.outages if true.overlaps(claimed)), default=0)
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{claimed} lasted {true_s:.1f} s")
+
+
+def _ends_too_late(truth: SequenceTruth, claimed: StatedOutage) -> bool:
+    if not claimed.is_proved and any(claimed.since <= at <= claimed.until for at in truth.blind_s):
+        return False  # it is about the observed members, and they were the ones that were lost
+    joined: list[Period] = []
+    for true in truth.outages:
+        since = joined.pop().since if joined and true.overlaps(joined[-1], REPORT_S) else true.since
+        joined.append(Period(since, true.until))
+    near = [true for true in joined if true.overlaps(claimed, truth.error_s)]
+    if max((true.length_s for true in near), default=0) + RANGE_S < claimed.longest_s < math.inf:
+        return True
+    return min(claimed.until, truth.end) > max((true.until for true in near), default=claimed.since) + RANGE_S
+
+
+def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
+    for fault in truth.faults:
+        is_long = fault.length_s >= (LONG_S if fault.kind in LOST_KINDS else LONG_SLOWNESS_S)
+        if fault.is_visible and is_long and not _is_announced(truth, history, fault):
+            yield Judgment(Verdict.NO_ALERT, fault)
+    for outage in truth.outages:
+        is_alerted = checks.is_alerted(_alerts_during(history, outage), "critical")
+        if outage.is_visible and outage.length_s >= LONG_S and not is_alerted:
+            yield Judgment(Verdict.NO_CRITICAL_ALERT, outage)
+    for news in history.sent():
+        if not _has_reason(truth, news):
+            yield Judgment(Verdict.FALSE_ALERT, f"{news.level} at {news.at:.0f} s")
+    for at in sorted({news.at for news in history.sent() if news.level == "critical"}):
+        if sum(news.level == "critical" and news.is_about_cluster for news in history.active(at)) > 1:
+            yield Judgment(Verdict.DOUBLE_ALERT, f"at {at:.0f} s")
+
+
+def _alerts_during(history: History, period: Period) -> list[Notification]:
+    return [*history.sent(period.since, period.until + REPORT_S), *history.active(period.until)]
+
+
+def _is_announced(truth: SequenceTruth, history: History, fault: TrueFault) -> bool:
+    """The first two losses of a member each need a notification. Otherwise an alert that still lasts is enough."""
+    losses = [other for other in truth.faults if other.node == fault.node and other.kind in LOST_KINDS]
+    is_new = fault in sorted(losses, key=lambda loss: loss.since)[:2]
+    alerts = history.sent(fault.since, fault.until + REPORT_S) if is_new else _alerts_during(history, fault)
+    return any(
+        fault.node in news.nodes or fault.node in news.text or news.key == ("observer_lost", "") for news in alerts
+    )
+
+
+def _has_reason(truth: SequenceTruth, news: Notification) -> bool:
+    recently = Period(news.at - LONG_S, news.at)
+    if any(outage.overlaps(recently) and outage.length_s >= NEAR_S for outage in truth.outages):
+        return True
+    kinds = {fault.kind for fault in truth.faults if fault.overlaps(recently)}
+    disks = [fault for fault in truth.faults if fault.kind == "slow_disk"]
+    slow_s = sum(max(0, min(fault.until, news.at) - max(fault.since, news.at - 120)) for fault in disks)
+    return slow_s >= SHORT_SLOWNESS_S if kinds == {"slow_disk"} else bool(kinds)

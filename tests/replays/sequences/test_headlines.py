@@ -1,0 +1,147 @@
+"""What the headline and the alerts say during recorded sequences. The judge reads mainly the final incidents."""
+
+from collections.abc import Sequence
+from functools import cache
+from itertools import groupby
+
+import pytest
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_protocol.timestamps import NS
+from tests.replays.judging.statements import History, Row
+from tests.replays.lab.replay import SUFFIX, replay_with_history
+from tests.replays.sequences.plan import SequenceTruth
+from tests.replays.sequences.recording import RECORDINGS, read_recording
+
+
+@cache
+def replayed(name: str) -> tuple[SequenceTruth, list[Row], History]:
+    recording = read_recording(RECORDINGS / f"{name}{SUFFIX}")
+    return recording.truth, *replay_with_history(recording.observations, recording.zero_ns)
+
+
+def between(rows: Sequence[Row], since: float, until: float) -> list[Row]:
+    found = [row for row in rows if since <= row.at <= until]
+    assert found
+    return found
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["go-leader-machine-reboots", "go-follower-machine-reboots"])
+def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name: str) -> None:
+    truth, rows, history = replayed(name)
+    off = truth.faults[0]
+    headlines = {(row.level, row.text.partition(".")[0]) for row in between(rows, off.since + 9, off.until)}
+    assert headlines == {("degraded", f"{off.node} is unreachable")}
+    assert [(fault.cause, fault.node) for fault in history.faults] == [("stopped", off.node)]
+
+
+@pytest.mark.slow
+def test_real_delay_is_slow_replication_with_its_true_round_trip() -> None:
+    truth, _rows, history = replayed("go-delay-follower")
+    (fault,) = history.faults
+    (incident,) = history.incidents
+    assert fault.cause == "slow_replication"
+    assert fault.node == truth.faults[0].node
+    assert (fault.since, fault.until) == pytest.approx((truth.faults[0].since, truth.faults[0].until), abs=10)
+    assert "round trips of 510\xa0ms" in incident.sentence
+
+
+def test_writes_of_a_calm_cluster_do_not_flicker_if_one_follower_is_watched() -> None:
+    truth, rows, _history = replayed("go-follower-watched")
+    calm = [row.writes for row in rows if row.at < truth.faults[0].since]
+    assert [writes for writes, _same in groupby(calm)] == ["unknown", "working"]
+
+
+def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
+    truth, rows, history = replayed("go-leader-cut-off-successor-not-watched")
+    partition, freeze = truth.faults
+    assert history.faults[0].cause == "partitioned"
+    assert history.faults[0].node == partition.node
+    before_freeze = between(rows, 0, freeze.since)
+    assert [writes for writes, _same in groupby(row.writes for row in before_freeze)] == ["unknown", "working"]
+    assert not any("follows it" in row.text for row in before_freeze)
+
+
+@pytest.mark.slow
+def test_outage_through_a_follower_has_an_incident() -> None:
+    truth, _rows, history = replayed("go-116")
+    outage = max(truth.outages, key=lambda outage: outage.length_s)
+    (stated,) = (stated for stated in history.outages if stated.overlaps(outage))
+    assert 10 <= stated.shortest_s <= outage.length_s <= stated.longest_s
+
+
+def test_member_whose_loss_stopped_writes_is_in_the_alert_if_only_the_leader_is_watched() -> None:
+    _truth, _rows, history = replayed("go-only-leader-watched")
+    # One report earlier, the leader itself could have been cut off.
+    assert [news.nodes for news in history.sent()] == [("node-1",), ("node-1",), ("node-1", "node-3")]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["go-follower-cut-off-while-one-is-down", "go-leader-cut-off-then-split-brain"])
+def test_member_that_is_cut_off_while_another_is_down_is_named_until_it_is_back(name: str) -> None:
+    truth, rows, _history = replayed(name)
+    cut = truth.faults[-1]
+    seen = [row.members[cut.node] for row in between(rows, cut.since, cut.until)]
+    assert [reachability for reachability, _same in groupby(seen)] == ["reachable", "unknown", "partitioned"]
+
+
+def test_two_leaders_in_one_term_are_a_split_brain() -> None:
+    # Unplanned: when the network healed, n1 and n2 both logged “Entering leader state [term 10]”.
+    truth, rows, _history = replayed("go-leader-cut-off-then-split-brain")
+    headlines = {row.text.partition(".")[0] for row in between(rows, truth.faults[-1].until + 10, truth.end)}
+    assert headlines == {"Split brain: n1 and n2 each claim leadership"}
+
+
+def test_members_that_were_down_from_the_start_are_no_later_news() -> None:
+    truth, rows, history = replayed("go-started-without-quorum")
+    (outage,) = truth.outages
+    first = history.sent()[0]
+    assert {row.level for row in between(rows, first.at, outage.until)} == {"critical"}
+    assert all(news.is_about_cluster and news.at < first.at + 10 for news in history.sent())
+    assert history.sent()[-1].nodes == ("node-1", "node-2")
+
+
+def test_outage_that_uptimes_prove_is_sent_and_nothing_is_resolved_before_its_end() -> None:
+    truth, _rows, history = replayed("go-all-restarted-at-once")
+    resolved = [news for news in history.notifications if news.level == "resolved"]
+    assert min(news.at for news in resolved) > truth.outages[0].until
+    assert resolved[-1].text.startswith("Writes were stopped for ")
+    assert history.outages[0].shortest_s > 15
+
+
+def test_each_election_has_its_own_outage_if_the_leader_between_them_is_not_watched() -> None:
+    truth, _rows, history = replayed("go-gateway-dropped-then-leader-killed")
+    assert [len(incident.outages) for incident in history.incidents] == [1, 1]
+    for stated, outage in zip(history.outages, truth.outages, strict=True):
+        assert outage.length_s <= stated.longest_s <= 11
+
+
+def test_member_is_back_when_it_reports_again_although_the_leader_is_not_watched() -> None:
+    recording = read_recording(RECORDINGS / f"go-gateway-dropped-then-leader-killed{SUFFIX}")
+    state = ClusterState()
+    back_s = []
+    for observation in recording.observations:
+        state, events = fold(state, observation)
+        back_s += [(event.at_ns - recording.zero_ns) / NS for event in events if event.type == "node_reachable"]
+    killed = next(fault for fault in recording.truth.faults if fault.node == "node-3")
+    assert back_s == [pytest.approx(killed.until + 3, abs=3)]
+
+
+def test_writes_do_not_work_beside_a_lost_majority() -> None:
+    _truth, rows, _history = replayed("etcd-next-restarted-too-early")
+    assert {row.writes for row in rows if list(row.members.values()).count("unreachable") == 2} == {"unknown"}
+
+
+@pytest.mark.slow
+def test_full_database_is_one_critical_alert() -> None:
+    _truth, _rows, history = replayed("etcd-quota-exceeded-and-repaired")
+    assert len({news.key for news in history.sent() if news.level == "critical"}) == 1
+
+
+@pytest.mark.slow
+def test_third_restart_begins_its_own_incident() -> None:
+    truth, _rows, history = replayed("etcd-third-restart")
+    began = [incident.since for incident in history.incidents]
+    assert began == pytest.approx([fault.since for fault in truth.faults], abs=2)

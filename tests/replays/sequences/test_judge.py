@@ -1,0 +1,94 @@
+"""The judge of sequences accepts an honest history, and catches each planted mistake."""
+
+import math
+from dataclasses import replace
+from typing import Any, Final
+
+import pytest
+
+from tests.replays.judging.statements import FinalFault, FinalIncident, History, Notification, Row, StatedOutage
+from tests.replays.sequences.judge import Verdict, false_seconds, judge, mistakes
+from tests.replays.sequences.plan import SequenceTruth, TrueFault, TrueOutage
+
+TRUTH: Final = SequenceTruth(
+    (
+        TrueFault(0, 40, "kill", "n1"),
+        TrueFault(20, 50, "freeze", "n2"),
+        TrueFault(80, 110, "slow_disk", "n3"),
+        TrueFault(130, 150, "gateway_dropped", "n1", is_visible=False),
+    ),
+    (TrueOutage(20, 41),),
+    end=200,
+)
+FROZEN: Final = FinalFault(21, 51, "frozen", "n2")
+OTHERS: Final = (FinalFault(0, 41, "stopped", "n1"), FinalFault(82, 112, "slow_disk", "n3"))
+OUTAGE: Final = StatedOutage(19, 42, 20, 23)
+FIRST: Final = Notification(4, "warning", nodes=("n1",))
+WORSE: Final = Notification(25, "critical", nodes=("n1", "n2"))
+
+
+def verdicts(
+    faults: tuple[FinalFault, ...] = (FROZEN,),
+    outages: tuple[StatedOutage, ...] = (OUTAGE,),
+    sent: tuple[Notification, ...] = (WORSE,),
+    more: tuple[FinalIncident, ...] = (),
+    *,
+    may_guess: bool = False,
+) -> list[Verdict]:
+    history = History((FinalIncident(0, 112, "", (*OTHERS, *faults), outages), *more), (FIRST, *sent))
+    return [judgment.verdict for judgment in judge(TRUTH, history, may_guess=may_guess)]
+
+
+def test_honest_history_is_right_about_each_fault() -> None:
+    assert verdicts() == [Verdict.RIGHT] * 3
+
+
+@pytest.mark.parametrize(
+    ("lie", "verdict"),
+    [
+        ({"faults": ()}, Verdict.MISSED),
+        ({"faults": (replace(FROZEN, cause="unreachable"),)}, Verdict.VAGUE),
+        ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),), "may_guess": True}, Verdict.VAGUE),
+        ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),)}, Verdict.WRONG_CAUSE),
+        ({"faults": (FROZEN, FinalFault(131, 150, "unreachable", "n1"))}, Verdict.BLAMED),
+        ({"more": (FinalIncident(100, 120, "", ()),)}, Verdict.OVERLAP),
+        ({"outages": (replace(OUTAGE, longest_s=45),)}, Verdict.WIDE_OUTAGE),
+        ({"outages": (replace(OUTAGE, shortest_s=0),)}, Verdict.WIDE_OUTAGE),
+        ({"outages": (replace(OUTAGE, until=math.inf, longest_s=math.inf),)}, Verdict.WIDE_OUTAGE),
+        ({"sent": (WORSE, replace(WORSE, key=("incident", "space")))}, Verdict.DOUBLE_ALERT),
+        ({"faults": (FROZEN, replace(FROZEN, cause="stopped"))}, Verdict.WRONG_CAUSE),
+        ({"faults": (FROZEN, replace(FROZEN, node="n3", is_probable=True))}, Verdict.BLAMED),
+        ({"faults": (FROZEN, FinalFault(20, 30, "slow_replication"))}, Verdict.INVENTED),
+        ({"faults": (FROZEN, FinalFault(150, 160, "no_leader"))}, Verdict.INVENTED),
+        ({"faults": (replace(FROZEN, since=0),)}, Verdict.WRONG_TIME),
+        ({"faults": (replace(FROZEN, until=math.inf),)}, Verdict.WRONG_TIME),
+        ({"outages": ()}, Verdict.ABSENT_OUTAGE),
+        ({"outages": (replace(OUTAGE, shortest_s=2, longest_s=5),)}, Verdict.WRONG_OUTAGE),
+        ({"outages": (OUTAGE, StatedOutage(90, 100, 8, 10))}, Verdict.WRONG_OUTAGE),
+        ({"sent": (replace(WORSE, nodes=("n1",)),)}, Verdict.NO_ALERT),
+        ({"sent": (replace(WORSE, level="warning"),)}, Verdict.NO_CRITICAL_ALERT),
+        ({"sent": (WORSE, replace(FIRST, at=100))}, Verdict.FALSE_ALERT),
+        ({"sent": (WORSE, replace(FIRST, at=180))}, Verdict.FALSE_ALERT),
+    ],
+)
+def test_planted_mistake_is_caught(lie: dict[str, Any], verdict: Verdict) -> None:
+    assert [found for found in verdicts(**lie) if found is not Verdict.RIGHT] == [verdict]
+
+
+@pytest.mark.parametrize(
+    ("writes", "n2", "expected"),
+    [
+        ("working", "unknown", "writes work (12 s between 29 and 40 s)"),
+        ("stopped", "unknown", "writes are stopped (16 s between 15 and 59 s)"),
+        ("unknown", "reachable", "n2 is reachable (21 s between 29 and 49 s)"),
+        ("unknown", "partitioned", "n2 is lost (7 s between 15 and 59 s)"),
+    ],
+)
+def test_statement_is_false_once_the_truth_has_settled(writes: str, n2: str, expected: str) -> None:
+    rows = [Row(at, "unknown", writes, members={"n2": n2}) for at in range(15, 60)]
+    assert mistakes(false_seconds(TRUTH, rows)) == [f"false statement: {expected}"]
+
+
+def test_writes_never_work_while_a_majority_is_called_lost() -> None:
+    row = Row(22, "degraded", "working", members={"n1": "unreachable", "n2": "unreachable", "n3": "reachable"})
+    assert mistakes(false_seconds(TRUTH, [row])) == ["false statement: writes work (1 s between 22 and 22 s)"]

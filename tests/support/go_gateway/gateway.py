@@ -1,0 +1,239 @@
+"""A stub of the real Go gateway, without a cluster: its responses, messages and crashes."""
+
+import asyncio
+import base64
+import hashlib
+import json
+import ssl
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from types import TracebackType
+from typing import Final, Self
+
+from aiohttp import web
+
+from tests.support.go_gateway.answers import (
+    INVALID_TOKEN,
+    NO_TOKEN,
+    NOT_ADMIN,
+    StubResponse,
+    captured_answers,
+    failure,
+    message,
+)
+from tests.support.go_gateway.client_socket import ClientSocket
+from tests.support.go_gateway.mode import Mode
+from tests.support.go_gateway.rest import STATUS_PATH, Accounts, Rest, header_token
+from tests.support.waiting import until
+
+HOST: Final = "127.0.0.1"
+CADENCE_S: Final = 5.0
+FIRST_STATUS_S: Final = 0.002
+"""A separate goroutine sends the first status shortly after the upgrade."""
+TOO_EARLY_S: Final = 0.4
+"""The real gateway crashes if a client disconnects within a few ms. Our client waits 0.5 s, which this checks."""
+MAGIC: Final = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+ACCEPTANCE: Final = (
+    b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: "
+)
+BAD_GATEWAY: Final = StubResponse(502, "<html><body><h1>502 Bad Gateway</h1></body></html>\r\n", "text/html")
+NO_UPGRADE: Final = "Failed to upgrade connection: websocket: "
+UPGRADE_REFUSALS: Final = {
+    Mode.PROXY: failure(
+        400,
+        f"Bad Request\n{NO_UPGRADE}the client is not using the websocket protocol: "
+        "'upgrade' token not found in 'Connection' header",
+    ),
+    Mode.PLUGIN: failure(500, f"Internal Server Error\n{NO_UPGRADE}response does not implement http.Hijacker"),
+}
+CAPTURES: Final = Path(__file__).parents[2] / "fixtures" / "captures"
+
+
+class FakeGoGateway:
+    """One gateway of one node. As a context manager it runs, and fails the test if a client made it crash.
+
+    mode:        can be changed at any time, and affects what happens next
+    accounts:    its own users and tokens
+    rest:        the responses to GET requests of an administrator, by path or by path with query. They are those of a
+                 captured leader at first; the status is `status`, unless it is set here too
+    cadence_s:   the time between two `status_update`, None for never. All clients receive them at the same time
+    has_crashed: a client disconnected before the first message and within `TOO_EARLY_S`
+    calls:       method, path and status of each request, without the query
+    """
+
+    def __init__(
+        self,
+        *,
+        mode: Mode = Mode.SUCCESS,
+        port: int = 0,
+        cadence_s: float | None = CADENCE_S,
+        first_status_s: float = FIRST_STATUS_S,
+        tls: ssl.SSLContext | None = None,
+    ) -> None:
+        self.mode = mode
+        self.port = port
+        self.accounts = Accounts()
+        self.rest: dict[str, StubResponse] = {}
+        self.status: object = None
+        self.script_rest(CAPTURES / "rest_leader.json")
+        self.cadence_s = cadence_s
+        self.has_crashed = False
+        self.calls: list[str] = []
+        self.sockets: set[ClientSocket] = set()
+        self._calls = Rest(self.accounts, self.rest, mode=lambda: self.mode, status=lambda: self.status)
+        self._first_status_s = first_status_s
+        self._tls = tls
+        self._runner: web.AppRunner | None = None
+        self._ticking: asyncio.Task[None] | None = None
+        self._dying: asyncio.Task[None] | None = None
+        self._news = asyncio.Event()
+        self.until = partial(until, changed=self._news)
+        self._stopped = asyncio.Event()
+
+    async def __aenter__(self) -> Self:
+        await self.start()
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, _error: BaseException | None, _trace: TracebackType | None
+    ) -> None:
+        await self.stop()
+        if self._dying is not None:
+            await self._dying
+        if kind is None:
+            assert not self.has_crashed, "a client disconnected before the first message, which can crash the gateway"
+
+    @property
+    def url(self) -> str:
+        """Return the base URL. The port is known after `start`."""
+        return f"{'http' if self._tls is None else 'https'}://{HOST}:{self.port}"
+
+    @property
+    def is_running(self) -> bool:
+        """Return whether the gateway is running."""
+        return self._runner is not None
+
+    async def start(self) -> None:
+        """Start the server, on the same port as before if there was one."""
+        app = web.Application()
+        app.router.add_route("*", "/{path:.*}", self._answer)
+        app.on_response_prepare.append(_without_server)
+        self._stopped.clear()
+        self._runner = web.AppRunner(app, access_log=None, shutdown_timeout=0.5)
+        await self._runner.setup()
+        site = web.TCPSite(self._runner, HOST, self.port, ssl_context=self._tls, reuse_address=True)
+        await site.start()
+        self.port = self._runner.addresses[0][1]
+        self._ticking = asyncio.create_task(self._tick(), name="hub")
+
+    async def stop(self) -> None:
+        """Stop the server, and close all WebSockets without a Close frame."""
+        runner, self._runner = self._runner, None
+        if runner is None:
+            return
+        self._stopped.set()
+        if self._ticking is not None:
+            self._ticking.cancel()
+            with suppress(asyncio.CancelledError):
+                await self._ticking
+        # A dropped client reconnects, and asyncio leaks a socket that it accepts while the server closes.
+        while accepting := [task for task in asyncio.all_tasks() if "_accept_connection" in repr(task.get_coro())]:
+            await asyncio.wait(accepting)
+        for site in runner.sites:
+            await site.stop()
+        sockets = tuple(self.sockets)
+        self.drop()
+        await runner.cleanup()
+        for socket in sockets:
+            socket.abort()
+        self._news.set()
+
+    def drop(self) -> None:
+        """Close all WebSockets without a Close frame."""
+        for socket in tuple(self.sockets):
+            socket.drop()
+
+    def script_rest(self, path: Path) -> None:
+        """Use the responses and the status of a captured `rest_*.json`."""
+        self.rest.update(captured_answers(path))
+        self.status = json.loads(self.rest.pop(STATUS_PATH).body)
+
+    async def _tick(self) -> None:
+        while True:
+            await asyncio.sleep(self.cadence_s or CADENCE_S)
+            if self.mode.has_status and self.cadence_s is not None:
+                for socket in tuple(self.sockets):
+                    socket.send(message("status_update", self.status))
+
+    async def _answer(self, request: web.Request) -> web.StreamResponse:
+        if request.path == "/ws/cluster":
+            return await self._answer_socket(request)
+        answer = await self._calls.answer(request)
+        self._note(request, answer.status)
+        return answer.response()
+
+    def _note(self, request: web.Request, status: int) -> None:
+        self.calls.append(f"{request.method} {request.path} {status}")
+        self._news.set()
+
+    async def _answer_socket(self, request: web.Request) -> web.StreamResponse:
+        if self.mode is Mode.PROXY_HANGS:
+            await self._stopped.wait()
+            _transport(request).close()
+            return web.Response()
+        answer = BAD_GATEWAY if self.mode is Mode.PROXY_502 else self._socket_refusal(request)
+        self._note(request, 101 if answer is None else answer.status)
+        if answer is not None:
+            return answer.response()
+        await self._hold(request)
+        return web.Response()
+
+    def _socket_refusal(self, request: web.Request) -> StubResponse | None:
+        token = request.query.get("token", "") or header_token(request)
+        if not token:
+            return NO_TOKEN
+        user = self.accounts.owner(token)
+        if user is None:
+            return INVALID_TOKEN
+        return UPGRADE_REFUSALS.get(self.mode) if user == "admin" else NOT_ADMIN
+
+    async def _hold(self, request: web.Request) -> None:
+        transport = _transport(request)
+        accept = base64.b64encode(hashlib.sha1((request.headers["Sec-WebSocket-Key"] + MAGIC).encode()).digest())  # noqa: S324  # as RFC 6455 wants it
+        transport.write(ACCEPTANCE + accept + b"\r\n\r\n")
+        socket = ClientSocket(
+            transport,
+            on_ping=lambda socket: socket.send(message("pong")),
+            on_left=self._on_client_left,
+            is_hub_off=self.mode is Mode.HUB_OFF,
+        )
+        # Only `socket` closes the connection from now on: asyncio can't abort a TLS transport that was closed twice.
+        request.protocol.transport = None
+        self.sockets.add(socket)
+        self._news.set()
+        greeting = asyncio.get_running_loop().call_later(self._first_status_s, self._greet, socket)
+        try:
+            await socket.is_closed.wait()
+        finally:
+            greeting.cancel()
+            self.sockets.discard(socket)
+            self._news.set()
+
+    def _greet(self, socket: ClientSocket) -> None:
+        if self.mode.has_status:
+            socket.send(message("status", self.status))
+
+    def _on_client_left(self, socket: ClientSocket) -> None:
+        if not socket.has_sent and socket.age_s < TOO_EARLY_S and self.is_running:
+            self.has_crashed = True
+            self._dying = asyncio.create_task(self.stop(), name="panic")
+
+
+async def _without_server(_request: web.Request, response: web.StreamResponse) -> None:
+    response.headers.popall("Server", None)
+
+
+def _transport(request: web.Request) -> asyncio.Transport:
+    assert isinstance(request.transport, asyncio.Transport), "aiohttp calls no handler for a closed connection"
+    return request.transport

@@ -1,0 +1,104 @@
+"""The REST API of the real gateway, with its order of checks (wire.md §1, §5)."""
+
+import json
+import secrets
+from collections.abc import Callable
+from typing import Final
+
+from aiohttp import web
+
+from tests.support.go_gateway.answers import (
+    FORBIDDEN,
+    INVALID_CREDENTIALS,
+    INVALID_REQUEST,
+    INVALID_TOKEN,
+    MISSING_AUTHORIZATION,
+    NOT_FOUND,
+    RAFT_DISABLED,
+    RAFT_NOT_CONFIGURED,
+    WRONG_METHOD,
+    StubResponse,
+    success,
+)
+from tests.support.go_gateway.mode import Mode
+
+STATUS_PATH: Final = "/admin/cluster/status"
+PASSWORDS: Final = {"admin": "admin123", "viewer": "viewer123"}
+"""Only `admin` is an administrator. The real gateway has no default accounts."""
+
+
+class Accounts:
+    """The tokens of one gateway. Other gateways do not accept them (wire.md §1)."""
+
+    def __init__(self) -> None:
+        self._tokens: dict[str, str] = {}
+
+    def make_token(self, name: str) -> str:
+        """Create a token for an existing user: 64 hex characters."""
+        token = secrets.token_hex(32)
+        self._tokens[token] = name
+        return token
+
+    def owner(self, token: str) -> str | None:
+        """Return the name of the user of a token; None if it is unknown or revoked."""
+        return self._tokens.get(token)
+
+    def revoke(self, token: str) -> None:
+        """Revoke a token. Open WebSockets stay open."""
+        self._tokens.pop(token, None)
+
+
+class Rest:
+    """Responds to all requests except `/ws/cluster`.
+
+    script: the responses to GET requests of an administrator, by path or by path with query. Other paths are 404,
+            except the status, which `status` returns
+    """
+
+    def __init__(
+        self,
+        accounts: Accounts,
+        script: dict[str, StubResponse],
+        *,
+        mode: Callable[[], Mode],
+        status: Callable[[], object],
+    ) -> None:
+        self.script = script
+        self._accounts = accounts
+        self._mode = mode
+        self._status = status
+
+    async def answer(self, request: web.Request) -> StubResponse:
+        """Respond to a request."""
+        if request.path == "/api/v1/auth/login":
+            return await self._log_in(request)
+        scripted = self.script.get(request.path_qs) or self.script.get(request.path)
+        if scripted is None and request.path != STATUS_PATH:
+            return NOT_FOUND
+        if "Authorization" not in request.headers:
+            return MISSING_AUTHORIZATION
+        user = self._accounts.owner(header_token(request))
+        if user != "admin":
+            return INVALID_TOKEN if user is None else FORBIDDEN
+        if self._mode() is Mode.RAFT_OFF and request.path.startswith("/admin/cluster/"):
+            return RAFT_NOT_CONFIGURED
+        if scripted is not None:
+            return scripted
+        return RAFT_DISABLED if self._mode() is Mode.RAFT_DISABLED else success(self._status())
+
+    async def _log_in(self, request: web.Request) -> StubResponse:
+        if request.method != "POST":
+            return WRONG_METHOD
+        try:
+            fields = json.loads(await request.read())
+        except ValueError:
+            return INVALID_REQUEST
+        name = fields.get("username", "")
+        if PASSWORDS.get(name) != fields.get("password", ""):
+            return INVALID_CREDENTIALS
+        return success({"token": self._accounts.make_token(name), "user_id": secrets.token_hex(16)})
+
+
+def header_token(request: web.Request) -> str:
+    """Return the token of the Authorization header. The prefix is optional and case-sensitive."""
+    return request.headers.get("Authorization", "").removeprefix("Bearer ")

@@ -1,0 +1,119 @@
+"""Feeds a panel of graphs, and reads what it shows."""
+
+from PySide6.QtCore import QPoint, Qt
+from PySide6.QtGui import QTextDocumentFragment
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.timeline.row import Row, RowKind
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.stack import GraphStack
+from tests.support.fakes import NS, START_S, FakeCluster
+from tests.support.incidents import incident_of
+from tests.support.qt import user
+from tests.support.recordings import go_on
+
+NBSP = "\N{NO-BREAK SPACE}"
+
+
+def latency_report(fake: FakeCluster, p99_ms: float, rpc: str = "append_entries") -> None:
+    stats = {"count": 9, "avg_value_ms": p99_ms, "min_value_ms": 0.1, "max_value_ms": 900.0}
+    stats |= {"p50_value_ms": p99_ms / 4, "p90_value_ms": p99_ms / 2, "p99_value_ms": p99_ms}
+    faster = stats | {"p50_value_ms": 0.5, "p99_value_ms": 2.0}
+    peers = {name: {"peer_id": name, rpc: item} for name, item in (("node2", stats), ("node3", faster))}
+    fake.frame("node1", "latency", {"aggregated": {rpc: stats}, "peers": peers})
+
+
+def run(fake: FakeCluster, seconds: int, p99_ms: float = 4.0) -> None:
+    """Let time pass with a status every 5 s, one commit per second, and a latency every second."""
+    for _second in range(seconds):
+        go_on(fake, 1, nodes=("node1", "node2", "node3") if fake.now_s % 5 == 0 else ())
+        latency_report(fake, p99_ms)
+
+
+def drawn(panel: GraphsPanel) -> GraphsPanel:
+    """Return the panel as the next paint would find it."""
+    panel.load_pyqtgraph()
+    QApplication.sendPostedEvents(panel)
+    return panel
+
+
+def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
+    return drawn(panel).selection.graphs[key]
+
+
+def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, float]]:
+    """Return all visible samples: seconds since the epoch, line, value."""
+    return [
+        (at_s, shown.line.name, value)
+        for shown in graph(panel, key).lines
+        for at_s, value in zip(shown.visible.times_s.tolist(), shown.visible.values.tolist(), strict=True)
+    ]
+
+
+def labels(panel: GraphsPanel) -> set[str]:
+    return set(drawn(panel).labels.title_of(panel.graphs[0]).caption.text().split("  ·  "))
+
+
+def stack(panel: GraphsPanel) -> GraphStack:
+    found = drawn(panel).stack
+    assert found is not None
+    return found
+
+
+def legend(panel: GraphsPanel) -> list[list[str]]:
+    """Return the titles and the rows of the first graph's table."""
+    model = drawn(panel).labels.tables[0].model()
+    columns = range(model.columnCount())
+    rows = [[model.index(row, at).data().replace(NBSP, " ") for at in columns] for row in range(model.rowCount())]
+    return [[model.headerData(at, Qt.Orientation.Horizontal) for at in columns], *rows]
+
+
+def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
+    found = graph(panel, key).reading
+    return found.value.replace(NBSP, " "), " ".join(found.detail.split())
+
+
+def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
+    """Return the pixel of a time in the first graph."""
+    start_ns, end_ns = drawn(panel).visible_ns()
+    area = panel.drawn[0].area
+    return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
+
+
+def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 80) -> None:
+    window = panel.window().windowHandle()
+    first = place(panel, first_s, y)
+    last = place(panel, last_s, y)
+    QTest.mousePress(window, Qt.MouseButton.LeftButton, pos=first)
+    for at in ((first + last) / 2, last):
+        user.point(panel, at)
+    QTest.mouseRelease(window, Qt.MouseButton.LeftButton, pos=last)
+
+
+def tip(panel: GraphsPanel, at: QPoint) -> str:
+    """Point at this pixel, and return the tool tip as plain text."""
+    user.point(panel, at - QPoint(1, 0))
+    user.point(panel, at)
+    return QTextDocumentFragment.fromHtml(panel.toolTip()).toPlainText()
+
+
+def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
+    """Return the timeline's row about a fault of node2. The times count from `START_S`."""
+    since_ns = START_S * NS + round(since_s * NS)
+    incident = incident_of(cause, ["node2"], since_ns)
+    return Row(
+        key=f"{cause} {since_s}",
+        at_ns=since_ns,
+        kind=RowKind.FAULTS,
+        type="fault",
+        severity=Severity.WARNING,
+        subject=f"node2 {cause}",
+        duration_ns=0 if until_s is None else round((until_s - since_s) * NS),
+        is_lasting=until_s is None,
+        is_loss=cause == "stopped",
+        incident=incident,
+        fault=incident.faults[0],
+    )

@@ -1,0 +1,50 @@
+"""What a user does in the main window with several clicks."""
+
+from PySide6.QtWidgets import QApplication, QMenu
+
+from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.navigator import LOADING
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.qt.graphs import drawn, place
+from tests.support.qt.user import choose, click, click_row, point
+from tests.support.waiting import until
+
+
+async def loaded(window: MainWindow) -> None:
+    """Wait until the timeline has all that has happened."""
+    await until(lambda: not window.panels.timeline.is_loading)
+    window.pacer.refresh()
+    await until(lambda: not window.panels.timeline.is_loading)
+
+
+async def arrived(window: MainWindow) -> None:
+    """Wait until a time is selected, and all about it is read."""
+    await until(lambda: window.view.navigator.selected is not None and window.view.missing != LOADING)
+
+
+def click_time(window: MainWindow, at_s: float) -> None:
+    """Click a time in the first graph, and move the pointer away."""
+    charts = drawn(window.panels.charts)
+    click(charts, place(charts, at_s, round(charts.drawn[0].area.center().y())))
+    point(window.panels.header.cluster)
+
+
+async def click_event(window: MainWindow, number: int) -> None:
+    """List all rows except periodic messages, and click that of an event."""
+    timeline = window.panels.timeline
+    timeline.header.chips.choose(*set(RowKind) - {RowKind.PERIODIC})
+    await loaded(window)
+    while True:
+        lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
+        line = next(line for line in lines if number in [row.event for row in line.grouped or (line.row,)])
+        click_row(timeline.rows, timeline.model.index(timeline.model.places[line.key]))
+        if not line.grouped:
+            return
+
+
+def manage(window: MainWindow, row: int, title: str) -> None:
+    """Choose an entry in the menu of a saved cluster."""
+    click(window.start_page.saved_clusters[row].manage)
+    menu = QApplication.activePopupWidget()
+    assert isinstance(menu, QMenu)
+    choose(menu, title)
