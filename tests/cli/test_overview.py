@@ -8,7 +8,7 @@ from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import Observation, Phase, tick
 from helios_system.tasks import in_background
 from tests.support.etcd.captures import observations
-from tests.support.etcd.polled import PolledCluster, without_metrics
+from tests.support.etcd.fake_cluster import idle_cluster, without_metrics
 from tests.support.scripted_monitor import START_NS, STATUS, OutputStream, monitor_of, phase
 
 
@@ -32,9 +32,10 @@ async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
 
 @pytest.mark.slow
 async def test_pipe_gets_no_paragraph_only_because_the_clients_pause() -> None:
-    cluster = PolledCluster(3)
-    for revision in range(2, 5):
-        cluster.run(10, revision=str(revision))
+    cluster = idle_cluster(3)
+    for _write in range(3):
+        cluster.load.index += 1
+        cluster.run(10)
     text = await overview_of(*cluster.observations)
     assert text.count("Healthy\n") == 1
 
@@ -52,7 +53,7 @@ async def test_overview_says_what_is_not_seen_without_metrics() -> None:
 
 
 def test_lost_member_keeps_its_place() -> None:
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     cluster.run(3)
     health = cluster.state.health
     lost = replace(health.members["b"], reachability=Reachability.UNREACHABLE)

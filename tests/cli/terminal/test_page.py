@@ -8,7 +8,7 @@ from helios_desktop.cli.terminal.cells import as_ascii
 from helios_desktop.cli.terminal.page import Choices, Mode
 from helios_desktop.cli.terminal.view_state import ViewReader
 from helios_protocol.timestamps import NS
-from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.fake_cluster import idle_cluster
 from tests.support.journals import scenario
 from tests.support.terminal import DOMAIN, PlayedMonitor, captured, screen
 
@@ -52,9 +52,8 @@ def test_each_panel_fills_any_size_and_has_an_ascii_form(slow_disk: PlayedMonito
 
 
 def test_members_without_room_are_counted() -> None:
-    cluster = PolledCluster(3)
-    cluster.members += [{"ID": str(number), "name": f"m{number}"} for number in range(4, 10)]
-    cluster.connect(*cluster.responding)
+    cluster = idle_cluster(3)
+    cluster.load.more_members = [{"ID": str(number), "name": f"m{number}"} for number in range(4, 10)]
     cluster.run(3)
     text = screen(PlayedMonitor(cluster.observations), 80, 24)
     assert re.search(r"and \d more", text)

@@ -8,7 +8,7 @@ from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.etcd.live.responses import STATUS
 from tests.core.cluster.reporting import report, viewed, watched
-from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.fake_cluster import idle_cluster
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer
 
 
@@ -104,11 +104,11 @@ def test_roles_are_case_insensitive(state: str) -> None:
 
 
 def test_outage_at_the_start_says_what_each_address_does() -> None:
-    cluster = PolledCluster(3)
-    cluster.fail("a:1")
-    cluster.fail("b:1")
-    cluster.respond("c:1", STATUS, {"took_ms": 3000})
-    cluster.responding = []
+    cluster = idle_cluster(3)
+    cluster.fail("a")
+    cluster.fail("b")
+    cluster.respond("c", STATUS, {"took_ms": 3000})
+    cluster.change("c", responds=False)
     cluster.run(1)
     first, _between, second = cluster.state.health.detail.partition(" a:1 and b:1: ")
     assert first.startswith(
@@ -118,20 +118,20 @@ def test_outage_at_the_start_says_what_each_address_does() -> None:
 
 
 def test_idle_cluster_without_metrics_is_healthy_and_says_what_is_not_seen() -> None:
-    cluster = PolledCluster(3)
-    cluster.without_metrics = {"b:1", "c:1"}
+    cluster = idle_cluster(3)
+    cluster.change("bc", has_metrics=False)
     cluster.run(4)
     assert not cluster.state.health.blind_spot  # they may still be found
     cluster.run(8)
     assert cluster.state.health.level is Health.HEALTHY
     assert cluster.state.health.blind_spot.startswith("No metrics from b and c. Without them, slow disks")
-    cluster.without_metrics = set()
+    cluster.change("bc", has_metrics=True)
     cluster.run(2)
     assert not cluster.state.health.blind_spot
 
 
 def test_members_without_a_connection_are_named() -> None:
-    cluster = PolledCluster(3)
-    cluster.responding = ["a:1"]
+    cluster = idle_cluster(3)
+    cluster.change("bc", responds=False, list_entry={"clientURLs": []})
     cluster.run(12)
     assert cluster.state.health.blind_spot.startswith("This machine has no connection to b and c.")

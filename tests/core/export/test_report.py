@@ -27,8 +27,7 @@ from helios_desktop.etcd.rules import procedures
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.cancelling import cancelled_if
 from tests.support.etcd.captures import observations as etcd_observations
-from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.etcd.polled import without_metrics
+from tests.support.etcd.fake_cluster import FakeEtcdCluster, without_metrics
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
 from tests.support.reports import Element, record, record_with_a_hole, report, section, sentences
 from tests.support.timelines import rows_of
@@ -405,13 +404,13 @@ def test_snapshots_give_way_first_if_there_are_too_many_events(
 @pytest.mark.slow
 def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path: Path) -> None:
     cluster = FakeEtcdCluster(calm_s=4)
-    cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("b")
     cluster.run(8)
     cluster.change("b", started_s=12)
     cluster.connect("b")
     cluster.run(4)
     later = FakeEtcdCluster(calm_s=4)
-    later.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    later.fail("c")
     later.run(8)
     again = [replace(seen, received_ns=seen.received_ns + 600 * NS) for seen in later.observations]
     page = report(record(tmp_path / "two.helios", cluster.observations, again), about=cluster.incidents[0].key)

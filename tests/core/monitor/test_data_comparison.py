@@ -14,13 +14,13 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.source import DataPosition
 from helios_desktop.etcd.live.metrics import Scrape
 from helios_desktop.etcd.live.responses import DATA_HASH, METRICS
-from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
 
 
 class HashingMember:
     """A session whose member responds with the next of these hashes and compact revisions, or fails for None."""
 
-    def __init__(self, cluster: PolledCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
+    def __init__(self, cluster: FakeEtcdCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
         self._cluster = cluster
         self._name = name
         self._hashes = chain(hashes, repeat(hashes[-1]))
@@ -37,10 +37,10 @@ class HashingMember:
             raise CallError(Failure(Cause.TIMEOUT, "timed out"))
         response = {"hash": found[0], "compact_revision": str(found[1])}
         text = json.dumps({"revision": revision, "comparison": comparison, "response": response})
-        self._cluster.respond(f"{self._name}:1", DATA_HASH, text)
+        self._cluster.respond(self._name, DATA_HASH, text)
 
 
-async def compare(cluster: PolledCluster, **hashes: Sequence[tuple[int, int] | None]) -> str:
+async def compare(cluster: FakeEtcdCluster, **hashes: Sequence[tuple[int, int] | None]) -> str:
     """Return what the user reads after a comparison of members with these hashes."""
     cluster.run(6)
     sessions: dict[str, Any] = {name: HashingMember(cluster, name, own) for name, own in hashes.items()}
@@ -50,21 +50,21 @@ async def compare(cluster: PolledCluster, **hashes: Sequence[tuple[int, int] | N
 
 
 async def test_compaction_between_two_hashes_is_no_difference() -> None:
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     message = await compare(cluster, a=[(5, -1), (6, 4)], b=[(6, 4)], c=[(6, 4)])
     assert message == "The data of a, b and c is the same at revision 10."
-    assert cluster.texts == []
+    assert cluster.incidents == []
     message = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
     assert message.startswith(
         "The data of b and c is the same at revision 10. a was not compared: the history was compa"
     )
-    assert cluster.texts == []
+    assert cluster.incidents == []
 
 
 @pytest.mark.parametrize("compacted", [1, 8])
 @pytest.mark.parametrize(("applied", "differs"), [(20, True), (17, False), (0, False)])
 async def test_lower_revision_is_a_difference_unless_it_is_lag(applied: int, differs: bool, compacted: int) -> None:
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     cluster.run(6)
     sessions: dict[str, Any] = {name: HashingMember(cluster, name, [(5, compacted)]) for name in "ab"}
     sessions["c"] = HashingMember(cluster, "c", [(5, 1)])
@@ -75,7 +75,7 @@ async def test_lower_revision_is_a_difference_unless_it_is_lag(applied: int, dif
 
 
 async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_revision() -> None:
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
     assert await compare(cluster, a=[(5, 1)], b=[None]) == (
         "No result: fewer than two members could be compared. a was not compared: no other member has sent a hash. "
@@ -84,15 +84,15 @@ async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_re
 
 
 async def test_difference_that_is_not_confirmed_is_no_incident() -> None:
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     assert "is the same" in await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1), (5, 1)])
     message = await compare(cluster, a=[(5, 1)], b=[(7, 1), (5, 1)] * 2, c=[(5, 1), (7, 1)] * 2)
     assert message.endswith("no second comparison confirmed that. Change nothing, and compare again.")
-    assert cluster.texts == []
+    assert cluster.incidents == []
 
 
 async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() -> None:
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     message = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
     assert message.index("Back up") < message.index("replace c")
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[None])
@@ -104,16 +104,16 @@ async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() 
 
 
 async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_be_deleted() -> None:
-    cluster = PolledCluster()
+    cluster = idle_cluster(2)
     assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
     assert cluster.state.health.headline == "Data differs within the cluster"
-    assert cluster.texts == ["data differs within the cluster"]
+    assert [incident.text() for incident in cluster.incidents] == ["data differs within the cluster"]
     assert [incident.main.detail for incident in cluster.state.open_incidents] == ["a / b at revision 10"]
-    cluster.fail("b:1", Cause.TIMEOUT)
-    cluster.connect("b:1")
+    cluster.fail("b", Cause.TIMEOUT)
+    cluster.connect("b")
     cluster.run(10)
     assert cluster.state.health.headline == "Data differs within the cluster"
     # A member that is replaced has other data afterwards.
-    cluster.respond("b:1", METRICS, Scrape(5, {}, has_restarted=True))
+    cluster.respond("b", METRICS, Scrape(5, {}, has_restarted=True))
     cluster.run(10)
     assert cluster.state.health.level is Health.HEALTHY

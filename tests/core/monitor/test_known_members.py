@@ -12,7 +12,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_system.tasks import in_background
-from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
 from tests.support.systems import posix_files
 from tests.support.waiting import until
 
@@ -24,9 +24,9 @@ def names(known: KnownMembers) -> list[str]:
     return sorted(map(str, known.addresses()))
 
 
-def seen(folder: Path, config: ClusterConfig = CONFIG) -> tuple[KnownMembers, PolledCluster]:
+def seen(folder: Path, config: ClusterConfig = CONFIG) -> tuple[KnownMembers, FakeEtcdCluster]:
     known = KnownMembers(config, folder)
-    cluster = PolledCluster(3)
+    cluster = idle_cluster(3)
     cluster.run(2)
     known.update(cluster.state)
     return known, cluster
@@ -41,8 +41,8 @@ def with_file(folder: Path, content: str, config: ClusterConfig = CONFIG) -> Kno
 
 def test_only_members_that_have_responded_are_remembered(tmp_path: Path) -> None:
     known = KnownMembers(CONFIG, tmp_path)
-    cluster = PolledCluster(3)
-    cluster.responding.remove("c:1")
+    cluster = idle_cluster(3)
+    cluster.change("c", responds=False)
     cluster.run(2)
     known.update(cluster.state)
     assert known.addresses() == {parse_addresses("etcds://b:1")[0]: Identity("7", "2")}
@@ -50,12 +50,11 @@ def test_only_members_that_have_responded_are_remembered(tmp_path: Path) -> None
 
 def test_stopped_member_is_remembered_until_it_is_removed(tmp_path: Path) -> None:
     known, cluster = seen(tmp_path)
-    cluster.responding.remove("c:1")
-    cluster.fail("c:1")
+    cluster.fail("c")
     cluster.run(5)
     known.update(cluster.state)
     assert names(known) == ["etcds://b:1", "etcds://c:1"]
-    del cluster.members[2]
+    del cluster.members["c"]
     cluster.run(2)
     known.update(cluster.state)
     assert names(known) == ["etcds://b:1"]
@@ -63,14 +62,14 @@ def test_stopped_member_is_remembered_until_it_is_removed(tmp_path: Path) -> Non
 
 def test_outage_forgets_nothing(tmp_path: Path) -> None:
     known, _cluster = seen(tmp_path)
-    known.update(PolledCluster(3).state)
+    known.update(idle_cluster(3).state)
     assert len(known.addresses()) == 2
 
 
 def test_members_of_an_earlier_cluster_at_this_address_are_forgotten(tmp_path: Path) -> None:
     known = with_file(tmp_path, json.dumps({"old:1": IDS | {"cluster_id": "6"}}))
-    cluster = PolledCluster(2)
-    cluster.responding.remove("b:1")
+    cluster = idle_cluster(2)
+    cluster.change("b", responds=False)
     cluster.run(2)
     known.update(cluster.state)
     assert names(known) == []

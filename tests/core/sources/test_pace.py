@@ -15,8 +15,8 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.pace import MAX_LEVEL, Pace, Throttle
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
+from tests.support.etcd.fake_cluster import idle_cluster
 from tests.support.etcd.fake_member import FakeMember
-from tests.support.etcd.polled import PolledCluster
 from tests.support.waiting import until
 
 
@@ -75,7 +75,7 @@ async def test_fold_learns_a_new_pace_without_a_new_connection() -> None:
 
 @pytest.mark.parametrize(("tick_s", "is_named"), [(1, False), (2, True)])
 def test_alert_about_missing_data_names_the_overload_of_the_monitor(tick_s: int, is_named: bool) -> None:
-    cluster = PolledCluster()
+    cluster = idle_cluster(2)
     cluster.run(5)
     for _tick in range(10):
         cluster.see(tick(cluster.state.now_ns + tick_s * NS))

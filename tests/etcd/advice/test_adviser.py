@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_ste
 from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Rule, Step
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
+from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.advice.commands import QUERIES
 from helios_desktop.etcd.distributions import DISTRIBUTIONS
@@ -161,7 +161,7 @@ def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds(
     cluster = FakeEtcdCluster(calm_s=1)
     for name in "abc":
         cluster.connect(name, tool=ToolAccess({"endpoints": f"https://{name}:1", "cacert": "/my ca.crt", "eval": "x"}))
-    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("a")
     cluster.run(2)
     assert steps_for("duplicate_id", ["b"], cluster.state)[0].command == (
         "env -i PATH=\"$PATH\" etcdctl --endpoints=https://c:1 '--cacert=/my ca.crt' member list -w table"
@@ -261,7 +261,7 @@ def test_lost_quorum_says_how_many_members_must_come_back() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("a", leader="", commits=False)
     for name in "bc":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
     cluster.run(10)
     assert cluster_steps(cluster.state, str)[0][:2] == ("Bringing back b or c restores the quorum.", "")
 

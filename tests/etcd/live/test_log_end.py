@@ -9,8 +9,8 @@ from helios_desktop.etcd.live.log_end import LOG_END, LogEnd, log_end_of
 from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS
+from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
 from tests.support.etcd.log_lines import ZERO_NS, fatal, logged, ready, start, text_of
-from tests.support.etcd.polled import PolledCluster
 
 DAMAGED = (start(0, name="c"), fatal(1, "walpb: crc mismatch"))
 
@@ -20,64 +20,61 @@ def end_of(*lines: tuple[float, str], name: str = "c", now_s: int = 60) -> LogEn
 
 
 @pytest.fixture
-def cluster() -> PolledCluster:
-    cluster = PolledCluster(3)
+def cluster() -> FakeEtcdCluster:
+    cluster = idle_cluster(3)
     cluster.run(6)
-    cluster.responding.remove("c:1")
-    cluster.fail("c:1")
+    cluster.fail("c")
     cluster.run(4)
-    cluster.respond("c:1", LOG_END, end_of(*DAMAGED))
+    cluster.respond("c", LOG_END, end_of(*DAMAGED))
     cluster.run(2)
     return cluster
 
 
-def test_reason_replaces_the_guess_and_the_advice_has_a_backup_before_the_removal(cluster: PolledCluster) -> None:
+def test_reason_replaces_the_guess_and_the_advice_has_a_backup_before_the_removal(cluster: FakeEtcdCluster) -> None:
     assert cluster.state.health.headline == "c cannot run because of a damaged WAL"
     assert [incident.cause for incident in cluster.state.open_incidents] == ["damaged_wal"]
     links = [step.link for step in cluster_steps(cluster.state, str) if step.link]
     assert links == [procedures.BACK_UP, procedures.REPLACE_MEMBER]
 
 
-def test_without_a_quorum_no_member_is_replaced(cluster: PolledCluster) -> None:
-    cluster.responding.remove("b:1")
-    cluster.fail("b:1")
+def test_without_a_quorum_no_member_is_replaced(cluster: FakeEtcdCluster) -> None:
+    cluster.fail("b")
     cluster.run(6)
     assert [step.link for step in node_steps("c", cluster.state, str) if step.link] == [procedures.RESTORE]
 
 
 def test_command_that_waits_for_its_first_status_gets_the_reason() -> None:
-    cluster = PolledCluster(0)
+    cluster = idle_cluster(0)
     connection = FirstConnection(needs_status=True)
-    cluster.fail("c:1")
+    cluster.fail("c")
     connection.update(cluster.state, ())
-    cluster.respond("c:1", LOG_END, end_of(*DAMAGED))
+    cluster.respond("c", LOG_END, end_of(*DAMAGED))
     connection.update(cluster.state, ())
     assert connection.outage is not None
     assert "c cannot read its WAL" in connection.outage.summary
 
 
-def test_incident_follows_the_reason(cluster: PolledCluster) -> None:
-    cluster.respond("c:1", LOG_END, end_of(start(0, name="c"), fatal(1, "member 3 has already been bootstrapped")))
+def test_incident_follows_the_reason(cluster: FakeEtcdCluster) -> None:
+    cluster.respond("c", LOG_END, end_of(start(0, name="c"), fatal(1, "member 3 has already been bootstrapped")))
     cluster.run(2)
     assert [incident.cause for incident in cluster.state.open_incidents] == ["emptied_folder"]
 
 
-def test_reason_ends_with_a_status(cluster: PolledCluster) -> None:
-    cluster.responding.append("c:1")
-    cluster.connect("c:1")
+def test_reason_ends_with_a_status(cluster: FakeEtcdCluster) -> None:
+    cluster.connect("c")
     cluster.run(1)
-    assert not cluster.report("c:1").conditions
+    assert not cluster.report("c").conditions
 
 
-def test_reason_ends_with_the_login(cluster: PolledCluster) -> None:
-    cluster.fail("c:1", Cause.SSH_UNREACHABLE)
-    assert not cluster.report("c:1").conditions
+def test_reason_ends_with_the_login(cluster: FakeEtcdCluster) -> None:
+    cluster.fail("c", Cause.SSH_UNREACHABLE)
+    assert not cluster.report("c").conditions
 
 
 def test_reason_is_shown_although_no_member_has_ever_responded() -> None:
-    cluster = PolledCluster(0)
-    cluster.fail("c:1")
-    cluster.respond("c:1", LOG_END, end_of(*DAMAGED, name=""))
+    cluster = idle_cluster(0)
+    cluster.fail("c")
+    cluster.respond("c", LOG_END, end_of(*DAMAGED, name=""))
     cluster.run(2)
     assert cluster.state.health.detail == "c:1: c cannot read its WAL. Its log says: “walpb: crc mismatch”."
     assert cluster_steps(cluster.state, str)[-1].what.startswith("Replace c,")
@@ -87,10 +84,10 @@ def test_member_that_has_waited_for_long_is_named_without_its_first_line() -> No
     attributes = {"local-member-attributes": "{Name:c ClientURLs:[https://10.0.0.3:2379]}"}
     waiting = logged(7, "failed to publish local member to cluster through raft", attributes)
     rejected = logged(5, "prober detected unhealthy status", {"remote-peer-id": "1", "error": "cluster ID mismatch"})
-    cluster = PolledCluster(0)
-    cluster.fail("c:1", Cause.NO_RESPONSE)
-    cluster.respond("c:1", LOG_END, end_of(rejected, waiting, name=""))
-    assert [(item.cause, item.nodes) for item in cluster.report("c:1").conditions] == [("wrong_cluster_id", ("c",))]
+    cluster = idle_cluster(0)
+    cluster.fail("c", Cause.NO_RESPONSE)
+    cluster.respond("c", LOG_END, end_of(rejected, waiting, name=""))
+    assert [(item.cause, item.nodes) for item in cluster.report("c").conditions] == [("wrong_cluster_id", ("c",))]
 
 
 def test_fatal_line_from_before_the_last_run_does_not_count() -> None:
@@ -106,6 +103,6 @@ def test_log_of_another_member_does_not_count() -> None:
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"lines":[{}]}'])
-def test_odd_observation_changes_nothing(cluster: PolledCluster, text: str) -> None:
-    cluster.respond("c:1", LOG_END, text)
-    assert cluster.report("c:1").conditions
+def test_odd_observation_changes_nothing(cluster: FakeEtcdCluster, text: str) -> None:
+    cluster.respond("c", LOG_END, text)
+    assert cluster.report("c").conditions

@@ -23,7 +23,7 @@ from helios_desktop.etcd.logs.contents import contents_since
 from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_protocol.timestamps import NS
 from helios_system.tasks import Tasks
-from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
 from tests.support.etcd.real_logs import real_lines, whole_history
 
 CASE = "power-off-leader-slow-timeouts"
@@ -46,16 +46,18 @@ def logged(since_ns: int, until_ns: int) -> list[Observation]:
     return list(contents_since(files, known, since_ns).observations)
 
 
-def cluster_after(observations: list[Observation]) -> PolledCluster:
-    cluster = PolledCluster(3)
+def cluster_after(observations: list[Observation]) -> FakeEtcdCluster:
+    cluster = idle_cluster(3)
     cluster.state = ClusterState()
     for observation in observations:
         cluster.see(observation)
-    cluster.connect(*cluster.responding)
+    cluster.now_ns = cluster.state.now_ns
+    for name in cluster.members:
+        cluster.connect(name)
     return cluster
 
 
-def incidents(cluster: PolledCluster) -> list[Incident]:
+def incidents(cluster: FakeEtcdCluster) -> list[Incident]:
     return [row.incident for row in incident_rows(cluster.events, ())]
 
 
@@ -79,12 +81,10 @@ def test_incident_before_the_connection_is_over_and_has_the_live_names() -> None
 def test_incident_that_lasts_at_the_connection_continues() -> None:
     since_ns, until_ns = stop_ns()
     cluster = cluster_after(logged(0, until_ns - 5 * NS))
-    cluster.responding.remove("c:1")
-    cluster.fail("c:1")
+    cluster.fail("c")
     cluster.run(15)
     assert [(incident.nodes, incident.over_ns) for incident in incidents(cluster)] == [(("c",), None)]
-    cluster.responding.append("c:1")
-    cluster.connect("c:1")
+    cluster.connect("c")
     cluster.run(45)
     (incident,) = incidents(cluster)
     assert abs(incident.since_ns - since_ns) < 2 * NS

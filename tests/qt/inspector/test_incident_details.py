@@ -19,8 +19,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Stop
 from tests.qt.rings import Ring
 from tests.support.captured_cluster import FakeGoCluster
-from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
-from tests.support.etcd.polled import without_metrics
+from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster, without_metrics
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.qt import user
 from tests.support.qt.simulated import FakeDemoCluster

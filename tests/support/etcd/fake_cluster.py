@@ -17,6 +17,7 @@ from helios_desktop.core.model.observation import (
     ToolAccess,
     connection_observation,
 )
+from helios_desktop.core.model.report import MemberReport
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
 from helios_protocol.timestamps import NS
@@ -39,12 +40,16 @@ class Member:
     stale:            the peers from which it receives nothing, although they receive from it
     listed:           the members in its list, if that is not all of them
     measured:         more of its metrics, by their fields in `Measurement`
+    raw_metrics:      replaces values of its scrapes, by their names in etcd
+    list_entry:       replaces fields of its entry in the member lists
     """
 
     name: str
     number: int
     responds: bool = True
     has_status: bool = True
+    has_member_list: bool = True
+    has_metrics: bool = True
     is_learner: bool = False
     leader: str = "a"
     term: int = 2
@@ -72,6 +77,14 @@ class Member:
     commit_index: int = 100
     applied_index: int = 100
     measured: dict[str, int] = field(default_factory=dict)
+    raw_metrics: dict[str, float] = field(default_factory=dict)
+    list_entry: dict[str, object] = field(default_factory=dict)
+
+    def as_listed(self) -> dict[str, object]:
+        """Return its entry in a member list."""
+        urls = [f"http://{self.name}:1"]
+        usual = {"ID": str(self.number), "name": self.name, "isLearner": self.is_learner, "clientURLs": urls}
+        return usual | self.list_entry
 
 
 @dataclass
@@ -112,15 +125,24 @@ class FakeEtcdCluster(FoldDriver):
         change = ConnectionChange(phase, cause, source="etcd", tool=tool, diagnosis=diagnosis)
         self.see(connection_observation(address, self.epochs[address], self.now_ns, change))
 
+    def fail(self, name: str, cause: Cause = Cause.REFUSED) -> None:
+        """Lose the connection to a member."""
+        self.connect(name, Phase.BACKOFF, cause)
+
+    def report(self, name: str) -> MemberReport:
+        """Return what a member has reported."""
+        return self.observer(f"{name}:1").report
+
     def change(self, names: str, **fields: object) -> None:
         """Set fields of these members."""
         for name in names:
             vars(self.members[name]).update(fields)
 
     def respond(self, name: str, source: str, body: object) -> None:
-        """Receive a response."""
+        """Receive a response: a text, or what is encoded as JSON."""
+        text = body if isinstance(body, str) else json.dumps(msgspec.to_builtins(body))
         address = f"{name}:1"
-        self.see(Observation(address, self.epochs[address], self.now_ns, Kind.REST, json.dumps(body), source, 200))
+        self.see(Observation(address, self.epochs[address], self.now_ns, Kind.REST, text, source, 200))
 
     def present_certificate(self, name: str, days: int) -> None:
         """Let a member present a certificate that is valid for a little more than that."""
@@ -142,8 +164,8 @@ class FakeEtcdCluster(FoldDriver):
             if member.responds and self.epochs.get(f"{member.name}:1"):
                 if member.has_status:
                     self._respond_status(member)
-                if self._seconds % 2 == 0:
-                    self.respond(member.name, METRICS, msgspec.to_builtins(self._scrape(member)))
+                if member.has_metrics and self._seconds % 2 == 0:
+                    self.respond(member.name, METRICS, self._scrape(member))
 
     def hurry(self, seconds: int) -> None:
         """Let that time pass, with responses only in its last two seconds. That is faster than `run`."""
@@ -158,12 +180,9 @@ class FakeEtcdCluster(FoldDriver):
             member.applied_index = member.commit_index - member.unapplied
         revision = member.applied_index - member.missing_revisions
         header = {"member_id": str(member.number), "cluster_id": "7", "revision": str(revision)}
-        listed = [
-            {"ID": str(item.number), "name": name, "isLearner": item.is_learner, "clientURLs": [f"http://{name}:1"]}
-            for name, item in self.members.items()
-            if name in (member.listed or name)
-        ]
-        self.respond(member.name, MEMBER_LIST, {"header": header, "members": [*listed, *self.load.more_members]})
+        listed = [item.as_listed() for name, item in self.members.items() if name in (member.listed or name)]
+        if member.has_member_list:
+            self.respond(member.name, MEMBER_LIST, {"header": header, "members": [*listed, *self.load.more_members]})
         response = {
             "header": header,
             "leader": str(self.members[member.leader].number if member.leader else 0),
@@ -209,6 +228,7 @@ class FakeEtcdCluster(FoldDriver):
         values |= {
             name: member.measured[item.field] for name, item in metrics.FIELDS.items() if item.field in member.measured
         }
+        values |= member.raw_metrics
         uptime_s = self._seconds - member.started_s
         interval_ms = 2_000 if self._seconds else None
         has_restarted = uptime_s < 2 or member.started_s > self._scraped_s.get(member.name, member.started_s)
@@ -231,3 +251,18 @@ class FakeEtcdCluster(FoldDriver):
         """The cause and the members of the faults so far, and whether they are over."""
         parts = (part for incident in self.incidents for part in parts_of(incident.faults))
         return [(part[0].cause, "".join(nodes_of(part)), all(fault.until_ns for fault in part)) for part in parts]
+
+
+def idle_cluster(size: int) -> FakeEtcdCluster:
+    """Return a cluster to which nobody writes. Its members are connected, but have not responded yet."""
+    cluster = FakeEtcdCluster(size, calm_s=0)
+    cluster.load.per_second = 0
+    return cluster
+
+
+def without_metrics() -> FakeEtcdCluster:
+    """Return a healthy cluster whose members have served no metrics for a while."""
+    cluster = idle_cluster(3)
+    cluster.change("abc", has_metrics=False)
+    cluster.run(12)
+    return cluster

@@ -6,7 +6,7 @@ Times are seconds of the run. `FakeGuideCluster` has run for 30 s, with a status
 import pytest
 
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause
 from tests.core.cluster.health.guide_cluster import FIVE, FakeGuideCluster
 from tests.core.cluster.health.outages import assert_is_proved, come_back, running_for_a_day, seconds
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
@@ -115,7 +115,7 @@ def test_restart_of_a_voter_together_with_a_learner_proves_no_outage() -> None:
     cluster.change("d", is_learner=True)
     cluster.run(10)
     for name in "cd":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
     cluster.run(10)
     cluster.change("cd", started_s=20)
     for name in "cd":
@@ -129,7 +129,7 @@ def test_proved_outage_includes_the_time_without_a_leader_after_the_restarts() -
     cluster.load.per_second = 0
     cluster.change("a", leader="")
     for name in "bc":
-        cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
+        cluster.fail(name, Cause.TIMEOUT)
     cluster.run(30)
     cluster.change("bc", started_s=28)
     cluster.change("abc", leader="a", term=3)

@@ -160,12 +160,12 @@ def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
 ) -> None:
     cluster = FakeEtcdCluster()
     for name in "bc":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
     if do_peers_reach_them:
         cluster.change("bc", responds=True)
         cluster.epochs.update({"b:1": 0, "c:1": 0})  # they are not polled
         cluster.run(20)
-    cluster.connect("a", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("a", Cause.TIMEOUT)
     cluster.run(6)
     assert cluster.state.health.level is level
 
@@ -190,7 +190,7 @@ def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
     cluster.change("b", cut="acde", leader="", syncs=0, commits=False)
     cluster.run(12)
     for name in "cde":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
     cluster.change("a", leader="", syncs=0, commits=False)
     cluster.run(20)
     assert cluster.state.health.members["b"].label == "Partitioned"

@@ -141,7 +141,7 @@ def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> N
     members.change("c", is_learner=True)
     members.run(10)
     for name in "abc":
-        members.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        members.fail(name)
     assert [refusing_majority(Evidence(cluster.state)) for cluster in (gateways, members)] == [[], ["a", "b"]]
 
 
@@ -165,7 +165,7 @@ def test_refused_connection_is_only_evidence_about_the_present_process(
 def test_member_that_never_started_is_not_missed_among_the_links() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.more_members = [{"ID": "9"}]
-    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("c", Cause.TIMEOUT)
     cluster.run(12)
     assert MemberFacts("c", Evidence(cluster.state), Leadership(), None).missing_link_report is not None
 

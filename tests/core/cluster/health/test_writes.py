@@ -5,7 +5,7 @@ from itertools import groupby
 import pytest
 
 from helios_desktop.core.model.health import Health, Writes
-from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause
 from tests.core.cluster.reporting import report, watched
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer
@@ -97,7 +97,7 @@ def test_start_says_what_the_monitor_is_waiting_for() -> None:
     waiting = "The next reports will show whether writes work."
     assert cluster.state.health.detail == f"Connecting to b and c. {waiting}"
     for name in "bc":
-        cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
+        cluster.fail(name, Cause.TIMEOUT)
     cluster.run(1)
     assert "onnecting" not in cluster.state.health.detail
 

@@ -447,7 +447,7 @@ def test_rates_of_a_follower_are_not_connected_to_those_of_the_leader() -> None:
     cluster = FakeEtcdCluster(calm_s=3, connecting="a")
     cluster.connect("a")
     cluster.run(8)
-    cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
+    cluster.fail("a", Cause.NO_RESPONSE)
     cluster.run(3)
     series = cluster.series.get(RATE)
     assert series is not None

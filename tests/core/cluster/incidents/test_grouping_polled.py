@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.observation import Cause, Observation, Phase
+from helios_desktop.core.model.observation import Cause, Observation
 from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
@@ -24,18 +24,18 @@ def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
             return super().see(replace(observation, observer=observation.observer.removesuffix(":1")))
 
     cluster = ByAlias(size=1)
-    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("a")
     cluster.run(8)
     assert [(incident.cause, incident.nodes) for incident in cluster.incidents] == [("stopped", ("a",))]
 
 
 def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     cluster = FakeEtcdCluster()
-    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("c")
     cluster.run(8)
     cluster.connect("c")
     cluster.run(12)
-    cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
+    cluster.fail("a", Cause.NO_RESPONSE)
     cluster.change("bc", leader="b", term=3)
     cluster.run(12)
     (incident,) = cluster.incidents
@@ -50,7 +50,7 @@ def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: i
     cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     for name in "abc":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
     cluster.run(2)
     # A restored cluster begins with a new log.
     cluster.change("abc", term=term, missing_revisions=3 - cluster.load.index + missing)
@@ -132,7 +132,7 @@ def test_slow_writes_and_no_tolerance_are_no_contrast() -> None:
 
 def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_later() -> None:
     cluster = FakeEtcdCluster(calm_s=10)
-    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("c")
     cluster.run(28)
     cluster.change("c", started_s=30)
     cluster.connect("c")
@@ -145,7 +145,7 @@ def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_l
 @pytest.mark.slow
 def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() -> None:
     cluster = FakeEtcdCluster(calm_s=4, connecting="c")
-    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("c", Cause.TIMEOUT)
     cluster.run(26)
     cluster.change("c", started_s=26)
     cluster.connect("c")
@@ -156,7 +156,7 @@ def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() ->
 @pytest.mark.parametrize("calm_s", [0, 10])
 def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int) -> None:
     cluster = FakeEtcdCluster(calm_s=calm_s, connecting="" if calm_s else "c")
-    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("c", Cause.TIMEOUT)
     cluster.run(15)
     (incident,) = cluster.incidents
     (event,) = (event for event in cluster.events if event.type == "node_unreachable")
@@ -169,7 +169,7 @@ def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
     cluster.change("b", is_defragmenting=True)
     cluster.run(8)
     assert [incident.is_planned for incident in cluster.incidents] == [True]
-    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("c")
     cluster.run(12)
     assert [incident.is_planned for incident in cluster.incidents] == [False]
 
@@ -179,7 +179,7 @@ def test_member_that_is_lost_during_a_long_outage_does_not_explain_it() -> None:
     cluster.load.per_second = 0
     cluster.change("abc", leader="")
     cluster.run(40)
-    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("c")
     cluster.run(15)
     assert cluster.findings == [("no_leader", "", False), ("stopped", "c", False)]
 
@@ -189,7 +189,7 @@ def test_member_that_is_partitioned_and_then_stopped_has_one_fault_after_the_oth
     cluster.change("c", leader="", cut="ab", commits=False)
     cluster.run(25)
     stopped_ns = cluster.now_ns
-    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("c")
     cluster.run(10)
     (incident,) = cluster.incidents
     first, second = incident.faults

@@ -23,7 +23,7 @@ from helios_desktop.core.model.report import ListedMember, MemberReport, Sourced
 from helios_desktop.core.sources.reader import Reading
 from helios_protocol.messages import MAX_MEMBERS, MAX_TEXT
 from helios_protocol.timestamps import NS
-from tests.support.etcd.polled import PolledCluster
+from tests.support.etcd.fake_cluster import idle_cluster
 from tests.support.incidents import steps_for
 
 FORGED: Final = "x\nHealthy\r\x1b[2J\x9b\u202e\u2028"
@@ -53,11 +53,12 @@ def assert_safe(state: ClusterState) -> None:
 
 
 def test_names_from_etcd_cannot_forge_lines() -> None:
-    cluster = PolledCluster(3)
-    cluster.members[1]["name"] = FORGED
-    cluster.members[2] |= {"ID": FORGED, "name": "", "clientURLs": [f"http://{FORGED}:1"]}
-    cluster.responding.pop()
-    cluster.run(12, version=FORGED)
+    cluster = idle_cluster(3)
+    cluster.members["b"].list_entry = {"name": FORGED}
+    cluster.members["c"].list_entry = {"ID": FORGED, "name": "", "clientURLs": [f"http://{FORGED}:1"]}
+    cluster.change("c", responds=False)
+    cluster.change("ab", version=FORGED)
+    cluster.run(12)
     assert_safe(cluster.state)
     assert "2" in cluster.state.members  # like any member without a usable name
 
@@ -81,9 +82,9 @@ def test_names_from_helios_cannot_forge_lines_and_keep_their_history() -> None:
 
 @pytest.mark.parametrize("hostile", ["$(reboot)", "`reboot`", "a;reboot", "a'$(reboot)'", "a reboot"])
 def test_hostile_names_from_etcd_are_in_no_command_of_advice(hostile: str) -> None:
-    cluster = PolledCluster()
-    cluster.members[1] |= {"ID": hostile, "clientURLs": [f"http://{hostile}:1"]}
-    cluster.responding.pop()
+    cluster = idle_cluster(2)
+    cluster.members["b"].list_entry = {"ID": hostile, "clientURLs": [f"http://{hostile}:1"]}
+    cluster.change("b", responds=False)
     cluster.run(2)
     commands = [step.command for cause in RULES for step in steps_for(cause, ["b"], cluster.state)]
     assert any(commands)
@@ -91,9 +92,9 @@ def test_hostile_names_from_etcd_are_in_no_command_of_advice(hostile: str) -> No
 
 
 def test_member_that_advertises_a_wildcard_has_the_host_of_its_peer_url() -> None:
-    cluster = PolledCluster()
-    cluster.members[1] |= {"clientURLs": ["http://0.0.0.0:2379"], "peerURLs": ["http://192.0.2.2:2380"]}
-    cluster.responding.pop()
+    cluster = idle_cluster(2)
+    cluster.members["b"].list_entry = {"clientURLs": ["http://0.0.0.0:2379"], "peerURLs": ["http://192.0.2.2:2380"]}
+    cluster.change("b", responds=False)
     cluster.run(2)
     assert steps_for("frozen", ["b"], cluster.state)[0].command == "ssh 192.0.2.2 vmstat 1 5"
 
@@ -109,14 +110,15 @@ def test_report_of_any_source_is_limited() -> None:
 
 
 def test_status_with_too_many_alarms_is_malformed() -> None:
-    cluster = PolledCluster(1)
-    cluster.run(1, errors=["alarm:NOSPACE"] * (MAX_ALARMS + 1))
-    assert cluster.report("a:1").status is None
+    cluster = idle_cluster(1)
+    cluster.change("a", errors=("alarm:NOSPACE",) * (MAX_ALARMS + 1))
+    cluster.run(1)
+    assert cluster.report("a").status is None
     assert cluster.state.observers["a:1"].traffic.malformed == 1
 
 
 def test_observers_of_removed_members_do_not_pile_up() -> None:
-    cluster = PolledCluster()
+    cluster = idle_cluster(2)
     for number in range(MAX_OBSERVERS + 5):
         cluster.see(connection_observation(f"gone:{number}", 1, number, ConnectionChange(Phase.CLOSED, source="etcd")))
     assert len(cluster.state.observers) == MAX_OBSERVERS

@@ -3,7 +3,6 @@
 import pytest
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
@@ -31,7 +30,7 @@ def test_difference_is_not_over_because_the_member_is_gone() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", missing_revisions=1)
     cluster.run(4)
-    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("c")
     cluster.run(30)
     assert ("data_differs", "c", False) in cluster.findings
 

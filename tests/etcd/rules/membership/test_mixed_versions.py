@@ -3,7 +3,6 @@
 import pytest
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
@@ -26,6 +25,6 @@ def test_it_is_not_resolved_while_the_member_that_differs_is_down() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", version="3.6.4")
     cluster.run(5)
-    cluster.connect("b", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("b")
     cluster.run(20)
     assert ("mixed_versions", "ac", False) in cluster.findings

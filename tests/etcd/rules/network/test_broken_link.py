@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.health import Health, Writes
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
@@ -63,7 +63,7 @@ def test_member_that_all_failing_links_have_in_common_is_named_alone() -> None:
 def after_power_loss(stale: str) -> FakeEtcdCluster:
     """Member c has just come back, and these members keep their old connections to it."""
     cluster = FakeEtcdCluster(calm_s=20)
-    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("c", Cause.TIMEOUT)
     cluster.run(20)
     cluster.change(stale, stale="c")
     cluster.connect("c")
@@ -93,7 +93,7 @@ def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back(
     cluster = FakeEtcdCluster(5, calm_s=20)
     cluster.change("d", cut="e")
     cluster.run(12)
-    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("c", Cause.TIMEOUT)
     cluster.run(20)
     cluster.connect("c")
     cluster.run(45)

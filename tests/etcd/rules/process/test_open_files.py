@@ -1,7 +1,7 @@
 """A member that runs out of open files."""
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
@@ -30,7 +30,7 @@ def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
 
 def test_cluster_is_not_called_healthy_while_a_member_without_metrics_serves_no_new_connection() -> None:
     cluster = FakeEtcdCluster()
-    cluster.connect("b", Phase.BACKOFF, Cause.NO_RESPONSE)
+    cluster.fail("b", Cause.NO_RESPONSE)
     cluster.change("b", responds=True)  # to its peers
     cluster.run(6)
     assert cluster.state.health.level is Health.UNKNOWN

@@ -62,7 +62,7 @@ def test_followers_that_wait_for_a_long_election_timeout_do_not_hang(cause: Caus
 
 def test_disk_that_hangs_is_found_while_another_member_is_down() -> None:
     cluster = FakeEtcdCluster(5)
-    cluster.connect("e", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("e")
     cluster.run(20)
     cluster.change("b", syncs=0, sends=False, commits=False)
     cluster.run(8)

@@ -3,7 +3,6 @@
 import pytest
 
 from helios_desktop.core.cluster.view import end_hindsight
-from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
@@ -28,7 +27,7 @@ def test_elections_that_restarts_explain_are_stable_also_when_the_leader_stops(s
         cluster.change(restarted, started_s=10 * (term - 2))
         cluster.change("abc"[:size], term=term)
         cluster.run(10)
-    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    cluster.fail("a")
     cluster.run(5)
     assert "flapping" not in {incident.cause for incident in cluster.incidents}
 

@@ -3,7 +3,6 @@
 import pytest
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
@@ -31,5 +30,5 @@ def test_member_without_a_status_yet_decides_the_cluster_while_it_is_connected(*
         header = {"member_id": str(number), "cluster_id": str(number)}
         cluster.respond(name, MEMBER_LIST, {"header": header, "members": [{"ID": str(number), "name": name}]})
         if name == "a" and not is_connected:
-            cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+            cluster.fail("a")
     assert bool(cluster.observer("b:1").other_cluster) is is_connected

@@ -20,7 +20,7 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
 
 def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
     cluster = FakeEtcdCluster()
-    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.fail("c", Cause.TIMEOUT)
     cluster.run(15)
     cluster.connect("c")
     cluster.run(15)
@@ -30,7 +30,7 @@ def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
 def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
     cluster = FakeEtcdCluster()
     for name in "abc":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
     cluster.run(5)
     assert cluster.state.health.level is Health.CRITICAL
     assert cluster.state.health.headline == "a, b and c are probably down"
@@ -39,6 +39,6 @@ def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
 def test_incident_has_the_fewest_votes() -> None:
     cluster = FakeEtcdCluster()
     for name in "cb":
-        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.fail(name)
         cluster.run(20)
     assert [(item.nodes, item.votes and item.votes.left) for item in cluster.incidents] == [(("b", "c"), 1)]
