@@ -11,7 +11,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import explain
-from tests.support.systems import posix_files
+from tests.support.systems import linux_proc, posix_files
 
 pytestmark = pytest.mark.slow
 
@@ -97,6 +97,7 @@ def stop_node(url: str, node: str) -> None:
 
 
 @posix_files
+@linux_proc
 def test_file_system_without_write_support(shell: Shell) -> None:
     done = shell.run("export", "--demo", "--for", "600", "--out", "/proc/helios")
     assert "/proc/helios" in sentence_of(done, 1)

@@ -19,6 +19,7 @@ import pytest
 import trustme
 
 from tests.support.gateway import close_of, is_alive
+from tests.support.systems import linux_systemd
 from tests.support.waiting import DEADLINE_S
 
 pytestmark = pytest.mark.slow
@@ -221,6 +222,7 @@ async def test_sighup_applies_access_rules_without_dropping_sockets(machine: Mac
         assert await process.end() == 0
 
 
+@linux_systemd
 async def test_systemd_gets_readiness_and_watchdog_notifications(machine: Machine) -> None:
     loop = asyncio.get_running_loop()
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:

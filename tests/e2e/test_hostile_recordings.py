@@ -11,6 +11,7 @@ from typing import Final
 import pytest
 
 from tests.fixtures.journals import hostile
+from tests.support.systems import linux_proc
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +51,7 @@ def start(program: list[str], command: str, path: Path, folder: Path) -> subproc
     )
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="reads the peak memory from /proc")
+@linux_proc
 @pytest.mark.parametrize("command", COMMANDS)
 def test_recording_that_inflates_too_much_takes_little_memory(inflating: Path, tmp_path: Path, command: str) -> None:
     measuring = (

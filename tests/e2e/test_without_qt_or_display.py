@@ -10,6 +10,7 @@ import pytest
 from tests.e2e.conftest import given_time
 from tests.e2e.without_qt import WITHOUT_QT, run
 from tests.support.programs import needs_qt
+from tests.support.systems import linux_proc
 
 pytestmark = pytest.mark.slow
 
@@ -207,6 +208,7 @@ def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> N
 
 
 @needs_qt
+@linux_proc
 def test_unwritable_screenshot_is_an_error(tmp_path: Path) -> None:
     program = ["-m", "helios_desktop", "--demo", "--screenshot", "/proc/window.png", "--after", "1"]
     code, _, err = run(program, {}, tmp_path)

@@ -2,7 +2,6 @@
 
 import os
 import sqlite3
-import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -22,6 +21,7 @@ from tests.support.qt.graphs import drawn
 from tests.support.qt.steps import arrived, click_event
 from tests.support.qt.user import choose_action, click, opened, press
 from tests.support.recordings import events_of, go_on, written
+from tests.support.systems import linux_proc
 from tests.support.waiting import until
 
 
@@ -169,7 +169,7 @@ async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: Ma
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform != "linux", reason="it reads /proc")
+@linux_proc
 async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster, tmp_path: Path) -> None:
     """On Windows, an open file can be neither moved nor deleted."""
 

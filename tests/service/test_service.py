@@ -21,7 +21,7 @@ from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.service.running_service import Manager, running
 from tests.support.gateway import close_of, ping
-from tests.support.systems import posix_files, posix_processes
+from tests.support.systems import linux_systemd, posix_processes
 from tests.support.waiting import until
 
 READONLY = {"username": "viewer", "password": "viewer123"}
@@ -170,7 +170,7 @@ def test_reload_applies_all_reloadable_keys() -> None:
     assert changed_keys(Config(), Config()) == []
 
 
-@pytest.fixture(params=[pytest.param(kind, marks=posix_files) for kind in ("path", "abstract")])
+@pytest.fixture(params=[pytest.param(kind, marks=linux_systemd) for kind in ("path", "abstract")])
 def manager(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
     item = Manager(tmp_path / "notify" if request.param == "path" else f"@helios-{os.getpid()}")
     yield item

@@ -1,7 +1,8 @@
-"""What tests have to know about Windows: the marks for what it lacks, and where it keeps a user's files."""
+"""What tests have to know about Windows and macOS: the marks for what they lack, and where they keep a user's files."""
 
 import os
 import stat
+import sys
 from pathlib import Path
 from typing import Final
 
@@ -15,6 +16,10 @@ posix_shell: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows has no sh, a
 removes_open_file: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot delete or rename an open file")
 variables_with_case: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows ignores the case of a variable's name")
 sets_time_zone: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot change the time zone of a process")
+
+loopback_addresses: Final = pytest.mark.skipif(sys.platform == "darwin", reason="macOS binds only 127.0.0.1")
+linux_proc: Final = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has /proc")
+linux_systemd: Final = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has systemd")
 
 NO_SUCH_FILE: Final = "No such file|cannot find the|not found" if IS_WINDOWS else "No such file"
 """A pattern: the C library, Windows and Wine each have their own text."""

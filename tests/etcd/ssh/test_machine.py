@@ -19,9 +19,10 @@ from helios_desktop.etcd.ssh.machine import SshMachine, SshMachines
 from helios_desktop.etcd.ssh.questions import Secret
 from tests.etcd.ssh.machines import machines_of
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, User, processes
+from tests.support.systems import linux_proc
 from tests.support.waiting import until
 
-pytestmark = pytest.mark.real_server
+pytestmark = [pytest.mark.real_server, linux_proc]
 
 SUDO_WITH_PASSWORD = "admin ALL=(ALL) ALL"
 

@@ -30,7 +30,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support.gateway import Socket, is_alive, log_in
-from tests.support.systems import NO_SUCH_FILE, posix_files
+from tests.support.systems import NO_SUCH_FILE, loopback_addresses, posix_files
 from tests.support.waiting import until
 
 
@@ -125,6 +125,7 @@ async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.
 
 
 @pytest.mark.slow
+@loopback_addresses
 async def test_unfinished_tls_handshakes_count_against_the_address_limit(
     authority: Authority, certificates: Certificates, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -13,6 +13,7 @@ from helios_gateway.admission.limits import Limits
 from helios_system.portable import IS_WINDOWS
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
 from tests.support.gateway import SLOW, serving
+from tests.support.systems import loopback_addresses
 from tests.support.waiting import until
 
 
@@ -130,6 +131,7 @@ async def test_connection_limit_returns_503_with_retry_after() -> None:
         assert len(served.gateway.client_limits.connections) == 1
 
 
+@loopback_addresses
 async def test_one_address_cannot_use_all_connections(caplog: pytest.LogCaptureFixture) -> None:
     async with serving(limits=replace(SLOW, connections_per_address=3)) as served:
         connections = served.gateway.client_limits.connections

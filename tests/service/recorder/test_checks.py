@@ -41,7 +41,7 @@ from helios_system.tasks import in_background
 from tests.core.alerts.receivers import Chat
 from tests.service.running_service import Manager
 from tests.support.gateway import log_in
-from tests.support.systems import CONFIG_HOME, DATA_HOME
+from tests.support.systems import CONFIG_HOME, DATA_HOME, linux_systemd
 from tests.support.waiting import until
 
 ADMIN = Credentials("admin", "admin123")
@@ -151,6 +151,7 @@ async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, 
 
 
 @pytest.mark.slow
+@linux_systemd
 async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_journal(
     orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

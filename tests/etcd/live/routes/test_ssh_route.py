@@ -32,6 +32,7 @@ from helios_system.tasks import in_background
 from tests.etcd.ssh.nodes import PASSWORD, Laptop, Node, User
 from tests.support.etcd.fake_member import FakeMember, Watched, session_with
 from tests.support.monitors import live_monitor
+from tests.support.systems import loopback_addresses
 from tests.support.trust import server_tls, trusting
 from tests.support.waiting import until
 
@@ -153,6 +154,7 @@ async def test_frozen_member_keeps_no_process_after_its_stream(laptop: Laptop) -
 
 @pytest.mark.parametrize("sshd", ["MaxSessions 1", "AllowTcpForwarding no"])
 @pytest.mark.real_server
+@loopback_addresses
 async def test_plain_member_needs_no_sudo_and_its_end_is_a_refusal(laptop: Laptop, sshd: str) -> None:
     node = laptop.add_node("cp1")
     node.configure_sshd(sshd)
