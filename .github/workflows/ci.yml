@@ -54,6 +54,17 @@ jobs:
     defaults:
       run:
         shell: bash
+    env:
+      # The event loop, closing and files differ most between systems, so their slow tests run here too.
+      SYSTEM_TESTS: >-
+        tests/qt/test_loop.py
+        tests/qt/test_loop_garbage.py
+        tests/qt/app/test_closing.py
+        tests/qt/app/test_window_host.py
+        tests/core/journal
+        tests/core/recordings
+        tests/core/export/test_events_file.py
+        tests/core/monitor/test_histories.py
     steps:
       # The tests compare files byte by byte.
       - run: git config --global core.autocrlf false
@@ -69,7 +80,9 @@ jobs:
           uv tool install .
           "$(uv tool dir --bin)/helios-desktop" --demo --screenshot demo.png
       - if: runner.os == 'macOS'
-        run: make test
+        run: |
+          make test
+          .venv/bin/pytest --tier slow ${{ env.SYSTEM_TESTS }}
       - if: runner.os == 'Windows'
         name: The same tests, without make
         env:
@@ -79,3 +92,4 @@ jobs:
           uv pip install --require-hashes --requirement packaging/test.lock
           uv pip install --no-deps --no-build-isolation --editable .
           .venv/Scripts/pytest
+          .venv/Scripts/pytest --tier slow ${{ env.SYSTEM_TESTS }}
