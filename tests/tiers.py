@@ -17,7 +17,7 @@ _SLOW_MODULE: Final = re.compile(r"^pytestmark = (\[[^\]]*)?pytest\.mark\.(slow|
 _MAX_WORKERS: Final = 8
 
 
-def slow_except(cases: Iterable[str], *quick: str) -> list[Any]:
+def slow_except(cases: Iterable[str | int], *quick: str | int) -> list[Any]:
     """Return the cases for `parametrize`, all marked `slow` but the named ones. A wrong name is a `ValueError`."""
     names = list(cases)
     if unknown := set(quick).difference(names):

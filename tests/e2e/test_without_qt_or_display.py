@@ -12,9 +12,8 @@ from tests.e2e.without_qt import WITHOUT_QT, run
 from tests.support.programs import needs_qt
 from tests.support.systems import linux_proc
 
-pytestmark = pytest.mark.slow
 
-
+@pytest.mark.slow
 def test_commands_work_without_qt(tmp_path: Path) -> None:
     command = ["-c", WITHOUT_QT, "tail", "--demo", "--type", "status", "--for"]
     code, out, _ = given_time(
@@ -24,12 +23,14 @@ def test_commands_work_without_qt(tmp_path: Path) -> None:
     assert "Leader" in out
 
 
+@pytest.mark.slow
 def test_window_without_qt_says_how_to_get_it(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT], {"DISPLAY": ":99"}, tmp_path)
     assert code == 1
     assert "uv tool install ." in err
 
 
+@pytest.mark.slow
 def test_cluster_without_qt_is_shown_in_the_terminal(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT, "http://127.0.0.1:1", "--user", "ada"], {"DISPLAY": ":99"}, tmp_path)
     assert code == 2
@@ -48,6 +49,7 @@ sys.exit(main(sys.argv[2:]))
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt needs no system libraries")
 @pytest.mark.parametrize(
     ("display", "library", "package"),
@@ -64,6 +66,7 @@ def test_window_names_the_missing_system_library(tmp_path: Path, display: str, l
     assert f"apt-get install --yes --no-install-recommends {package} " in err
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt needs no system libraries")
 def test_cluster_without_a_system_library_is_shown_in_the_terminal(tmp_path: Path) -> None:
     program = ["-c", WITH_LIBRARIES, "libGL.so.1", "http://127.0.0.1:1", "--user", "ada"]
@@ -72,6 +75,7 @@ def test_cluster_without_a_system_library_is_shown_in_the_terminal(tmp_path: Pat
     assert "no terminal to ask for" in err
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_window_without_display_suggests_alternatives(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop"], {}, tmp_path)
@@ -80,6 +84,7 @@ def test_window_without_display_suggests_alternatives(tmp_path: Path) -> None:
     assert "helios-desktop --demo" in err
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop", "docter"], {}, tmp_path)
@@ -87,6 +92,7 @@ def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path)
     assert ("“doctor”" in err) is True
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: Path) -> None:
     endpoint = {"ETCDCTL_ENDPOINTS": "http://no-such-host.invalid:1", "RES_OPTIONS": "timeout:1 attempts:1"}
@@ -95,6 +101,7 @@ def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: P
     assert ("no-such-host" in err) is True
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11 and Wayland")
 @needs_qt
 @pytest.mark.parametrize(
@@ -130,6 +137,7 @@ sys.exit(main())
 """
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="Windows has no passwd entries")
 @pytest.mark.parametrize("home", [None, "", "."])
 def test_tail_works_without_a_home_directory_and_passwd_entry(tmp_path: Path, home: str | None) -> None:
@@ -161,6 +169,7 @@ def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path
     assert "pong" not in out
 
 
+@pytest.mark.slow
 @needs_qt
 def test_screenshot_needs_no_display(tmp_path: Path) -> None:
     picture = tmp_path / "window.png"
@@ -200,6 +209,7 @@ def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     assert out == "Watch a Helios cluster\n['Inter']\n"
 
 
+@pytest.mark.slow
 @needs_qt
 def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS, "--demo"], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
@@ -207,6 +217,7 @@ def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> N
     assert out.splitlines()[0] == "Starting the demo…"
 
 
+@pytest.mark.slow
 @needs_qt
 @linux_proc
 def test_unwritable_screenshot_is_an_error(tmp_path: Path) -> None:

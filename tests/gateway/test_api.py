@@ -74,7 +74,6 @@ async def received(connected: aiohttp.ClientWebSocketResponse, *types: str) -> A
     return message
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("query", ["", "&node=node1"])
 async def test_messages_of_the_guide_arrive_as_given_and_unmarked(gateway: NodeGateway, query: str) -> None:
     async with client(gateway.url, query) as connected:

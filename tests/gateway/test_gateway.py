@@ -6,6 +6,7 @@ import os
 import signal
 import socket
 import sys
+from pathlib import Path
 from typing import Any
 
 import aiohttp
@@ -16,7 +17,7 @@ from helios_gateway.admission.connections import Port, PortError
 from helios_system.portable import IS_WINDOWS
 from tests.support.etcd.cluster import free_port
 from tests.support.gateway import next_of, serving
-from tests.support.systems import posix_processes
+from tests.support.systems import bare_environment, posix_processes
 from tests.support.waiting import until
 
 
@@ -165,9 +166,9 @@ async def test_ports_are_closed_even_if_the_shutdown_is_cancelled() -> None:
     assert not await is_open(url)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Signals) -> None:
+@pytest.mark.parametrize("number", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.slow)])
+@posix_processes
+async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Signals, tmp_path: Path) -> None:
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -180,7 +181,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
         "7",
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
-        env=os.environ | {"PYTHONUNBUFFERED": "1"},
+        env=bare_environment(tmp_path) | {"PYTHONUNBUFFERED": "1"},
     )
     assert process.stdout is not None
     lines = [(await asyncio.wait_for(process.stdout.readline(), 60)).decode() for _ in range(5)]

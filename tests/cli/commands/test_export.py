@@ -142,7 +142,6 @@ async def test_unwritable_path_is_found_before_recording(tmp_path: Path, err: io
     assert not hasattr(cluster, "monitor")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 async def test_recording_is_exported_in_each_format(
     recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format

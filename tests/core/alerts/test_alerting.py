@@ -13,7 +13,6 @@ from tests.support.fold_driver import NS
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 
 
-@pytest.mark.slow
 def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.run(20, but=("node3",))

@@ -166,14 +166,13 @@ async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_
     lock.release()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("name", ["prod", "http://127.0.0.1:1"])
+@pytest.mark.parametrize("name", ["prod", pytest.param("http://127.0.0.1:1", marks=pytest.mark.slow)])
 async def test_commands_read_the_history_of_a_cluster_that_is_down(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    for kind in ("CONFIG", "DATA"):
-        monkeypatch.setenv(f"XDG_{kind}_HOME", str(tmp_path))
+    for variable in (CONFIG_HOME, DATA_HOME):
+        monkeypatch.setenv(variable, str(tmp_path))
     SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
     export = ["export", name, "--since", "12h", "--out", "night.csv"]
     with pytest.raises(CommandError, match=f"There is no history of {name}"):
@@ -223,8 +222,8 @@ async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
     *,
     was_replaced: bool,
 ) -> None:
-    for kind in ("CONFIG", "DATA"):
-        monkeypatch.setenv(f"XDG_{kind}_HOME", str(tmp_path))
+    for variable in (CONFIG_HOME, DATA_HOME):
+        monkeypatch.setenv(variable, str(tmp_path))
     SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
     await record(journal_folder() / "same-address.journal")
     zero_page(own := await record(journal_folder() / "profile-p.journal"), table)

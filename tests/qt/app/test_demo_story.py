@@ -10,10 +10,10 @@ from tests.support.qt.graphs import drawn, samples
 from tests.support.qt.steps import arrived, click_time
 from tests.support.qt.user import click
 from tests.support.waiting import until
+from tests.tiers import slow_except
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", slow_except(range(10), 0))
 async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, program: Program, seed: int) -> None:
     program.demo_options = DemoOptions(seed=seed, has_past=True)
     host.window.resize(1_280, 800)

@@ -64,7 +64,6 @@ async def test_not_connected_counts_from_the_end_of_the_connection(
     assert says(host, "It is unknown whether writes work.")()
 
 
-@pytest.mark.slow
 async def test_election_during_a_gap_happened_by_the_reconnect(
     host: WindowHost, server: GuideServer, monitor: Monitor
 ) -> None:

@@ -34,8 +34,6 @@ from tests.support.reports import report
 from tests.support.waiting import until
 from tests.support.window import main_window
 
-pytestmark = pytest.mark.slow
-
 GRAPHS: Final = ("latency", "metric:gauge:queue", "metric:counter:requests")
 _FACTORS: Final = {"µs": 1e-3, "s": 1e3}
 
@@ -215,6 +213,7 @@ async def test_known_signals_are_shown_as_they_were_sent(qapp: QApplication, tmp
 
 
 # Without shrinking, because each example takes seconds.
+@pytest.mark.slow
 @pytest.mark.fuzz
 @hypothesis.settings(
     examples(8), phases=[hypothesis.Phase.generate], deadline=None, suppress_health_check=list(HealthCheck)

@@ -20,6 +20,7 @@ from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.fold_driver import STOPPED
 from tests.support.qt import user
 from tests.support.qt.graphs import NBSP, drawn, graph, latency_report, legend, place, run, samples
 from tests.support.qt.steps import loaded
@@ -99,7 +100,6 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: Fa
         two_days.now_s += 37
 
 
-@pytest.mark.slow
 async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: FakeCluster) -> None:
     charts = window.panels.charts
     timeline = window.panels.timeline
@@ -120,6 +120,19 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     assert timeline.rows.current is not None
     assert timeline.rows.current.type == "latency"
     assert round(timeline.rows.current.at_ns / NS, 3) == SPIKE_S
+
+
+async def test_sentence_leads_to_its_message_in_two_clicks(window: MainWindow, live: FakeCluster) -> None:
+    live.frame("node3", "error", STOPPED)
+    go_on(live, 5, nodes=("node1", "node2"))
+    show(window.view, live.monitor)
+    text = window.panels.why.text
+    quoted_error = f'"{STOPPED["error"]}"'
+
+    user.click(window.panels.header.why)
+    assert quoted_error not in text.plain_text
+    user.click_link(text, "raw:0")
+    assert quoted_error in text.plain_text.replace(NBSP, " ")
 
 
 @pytest.mark.slow
