@@ -79,7 +79,7 @@ __all__ = [
 
 MAX_WAITING: Final = 10_000
 SETTLE_S: Final = 3.0
-"""Seconds that `connect` waits for the other members after the first status. Without them, the health is unknown."""
+"""`connect` waits this long for the other members after the first status. Without them, the health is unknown."""
 
 
 class ConnectError(Exception):

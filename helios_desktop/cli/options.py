@@ -14,10 +14,10 @@ Callback = Callable[..., Any]
 Decorator = Callable[[Callback], Callback]
 
 FILE: Final = click.Path(readable=False, path_type=Path)
-"""Not checked here: a file error has the exit code 1, and the command knows what to advise."""
+"""The path is not checked here: a file error has the exit code 1, and the command knows what to advise."""
 STANDARD_OUTPUT: Final = Path("-")
 LOG_LEVEL: Final = "helios_desktop.log_level"
-"""The key of `--log-level` in the `meta` of click's context."""
+"""This is the key of `--log-level` in the `meta` of click's context."""
 _SECTIONS: Final = {
     "Options": "",
     "Login": "--user --password-file --token-file",
@@ -27,7 +27,7 @@ _SECTIONS: Final = {
     "TLS": "--ca-file --cert --key --tls-server-name --insecure-skip-tls-verify --allow-plain-text",
     "etcd": "--endpoints --metrics-port --jump-host",
 }
-"""The sections of `--help` with their options. The first has all others, which are the command's own."""
+"""`--help` groups the options into these sections. The first has all others, which are the command's own."""
 _OF_CONNECTIONS: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)
 
 

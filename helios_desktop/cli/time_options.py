@@ -43,7 +43,7 @@ class TimeRange:
 
 WHOLE_RECORDING: Final = TimeRange()
 AFTER_LOGS_S: Final = 10.0
-"""How long a live cluster is watched with `--since` alone: enough to see which incidents still last."""
+"""With `--since` alone, a live cluster is watched for this long, to see which incidents still last."""
 
 
 def instant(text: str) -> Instant:

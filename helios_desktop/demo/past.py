@@ -18,7 +18,7 @@ SLOW_S: Final = 85
 _FAST_S: Final = 120
 _DELAY_MS: Final = 200
 _PERIOD_S: Final = 5
-"""The period of statuses, and here also of latencies and ticks: 1 s would triple the time of the start."""
+"""Statuses come this often, and here also latencies and ticks: 1 s would triple the time of the start."""
 _TICK_AT_S: Final = 2
 """The tick comes this long after the messages of its period."""
 _UPTIME_PERIOD_S: Final = 10

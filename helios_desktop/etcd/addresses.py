@@ -8,7 +8,7 @@ from helios_desktop.core.sources.net.proxies import first_set, matches
 
 NAME: Final = "etcd"
 PORTS: Final = frozenset({2379, 4001, 12379, 22379, 32379})
-"""The client ports of etcd's distributions, and of the local clusters in its documentation."""
+"""These are the client ports of etcd's distributions, and of the local clusters in its documentation."""
 
 _SOCKET: Final = re.compile(r"unix(s?):(?://)?(.*)", re.IGNORECASE | re.DOTALL)
 _MAX_SOCKET_BYTES: Final = 107

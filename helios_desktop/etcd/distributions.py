@@ -110,13 +110,13 @@ DISTRIBUTIONS: Final = (
 """A machine with none of these files, such as one with Debian's package, has `DEFAULT_PORT` without TLS."""
 
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for distribution in DISTRIBUTIONS for port in distribution.metrics))
-"""The ports that are tried if the distribution is unknown."""
+"""These ports are tried if the distribution is unknown."""
 
 LOG_UNITS: Final = tuple(distribution.unit for distribution in DISTRIBUTIONS if distribution.unit)
 LOG_FILES: Final = tuple(
     dict.fromkeys(distribution.log_files for distribution in DISTRIBUTIONS if distribution.log_files)
 )
-"""The units in the journal and the files that have the log of a member on one of `CLIENT_PORTS`."""
+"""These are the units in the journal and the files that have the log of a member on one of `CLIENT_PORTS`."""
 CLIENT_PORTS: Final = frozenset(distribution.port for distribution in DISTRIBUTIONS)
 _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
@@ -126,7 +126,7 @@ _LAYOUTS: Final = {
     POD: Distribution("", "", "", "", log_files="/var/log/pods/*/etcd/*.log*"),
 }
 _UNITS: Final = {"k3s-server": "k3s", "k0s": "k0scontroller", "microk8s.daemon-etcd": "snap.microk8s.daemon-etcd"}
-"""The units by the name of the program in the journal, if the two names differ."""
+"""These are the units by the name of the program in the journal, if the two names differ."""
 
 
 def layout_of(program: str) -> str:

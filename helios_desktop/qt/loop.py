@@ -36,15 +36,15 @@ from helios_system.portable import IS_WINDOWS
 from helios_system.timeouts import wait_at_most
 
 _GC_BUSY_MS: Final = 200
-"""The interval of the garbage collection after a check that found work."""
+"""This is the interval of the garbage collection after a check that found work."""
 _GC_IDLE_MS: Final = 1_000
-"""The interval while there is little garbage."""
+"""This is the interval while there is little garbage."""
 _GROWTH: Final = 1.25
-"""Python's own rule: a full collection takes long, so it waits until there are a quarter more objects."""
+"""As in Python itself, a full collection takes long, so it waits until there are a quarter more objects."""
 INTERRUPTED: Final = 130
-"""The exit code after Ctrl-C."""
+"""This is the exit code after Ctrl-C."""
 STOPPED_BY_QT: Final = 1
-"""The exit code after Qt has stopped its event loop, mostly because the display is gone."""
+"""This is the exit code after Qt has stopped its event loop, mostly because the display is gone."""
 
 
 @contextmanager

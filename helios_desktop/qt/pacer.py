@@ -20,7 +20,7 @@ COALESCE_MS: Final = 80
 AGE_MS: Final = 1040
 """Ages are repainted although no message arrives: a silent cluster must show it.
 
-Slightly more than the second between the messages of a quiet cluster, which would otherwise be drawn twice.
+This is slightly more than the second between the messages of a quiet cluster, which would otherwise be drawn twice.
 """
 CALM_MS: Final = 2_500
 """While the cluster is calm, periodic messages are drawn together at this interval."""

@@ -35,7 +35,7 @@ _KEYS: Final[Mapping[str, "KeyPath"]] = {
     "speed": ("cluster", "speed"),
     "random_faults": ("cluster", "random_faults"),
 }
-"""The configuration key that each option overrides."""
+"""Each option overrides this configuration key."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -11,4 +11,7 @@ from helios_gateway.gateway import Workload
 PLUGINS: Final[list[Callable[[Config, Mapping[str, str], SourceOptions], Awaitable[Workload | None]]]] = [
     open_recorder,
 ]
-"""Each gets the arguments of `serve`, and returns None if the configuration is not for it. Raises `SourceError`."""
+"""Each gets the arguments of `serve`, and returns None if the configuration is not for it.
+
+A plugin can raise `SourceError`.
+"""

@@ -36,10 +36,10 @@ _SERVING: Final = "serving"
 _PINGS_PER_DEADLINE: Final = 10
 """A ping is left out while a cluster is late. With the usual two, one late tick would end the gateway of all."""
 _SHUTDOWN_S: Final = 5.0
-"""Time limit for everything after the clients have disconnected."""
+"""After the clients have disconnected, the rest of the shutdown gets this long."""
 _log = logging.getLogger(__name__)
 START_ERRORS: Final = (PortError, SourceError, AccountFileError, CertificateError, MetricsTokenError)
-"""Why a gateway with a valid configuration cannot start. Their texts are messages for the user."""
+"""These errors keep a gateway with a valid configuration from starting. Their texts are messages for the user."""
 
 
 class SystemdNotifier:

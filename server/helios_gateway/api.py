@@ -23,7 +23,7 @@ __all__ = ["NodeGateway"]
 _Data = Mapping[str, Any]
 _PUBLISHED: Final = ("state_change", "peer_change", "snapshot", "custom_metrics", "error")
 _MAX_WAITING: Final = 10_000
-"""Published messages that the gateway's thread has not taken yet."""
+"""At most this many published messages wait for the gateway's thread."""
 _EXIT_S: Final = 2.0
 
 

@@ -10,9 +10,9 @@ from aiohttp.abc import AbstractAccessLogger
 from aiohttp.http_exceptions import HttpProcessingError
 
 REQUEST_LOG: Final = logging.getLogger("helios_gateway.requests")
-"""The logger that aiohttp uses for failed requests."""
+"""aiohttp uses this logger for failed requests."""
 EXTRA_FIELDS: Final = "facts"
-"""Name of a record's attribute with a dict of the values in its message. JSON lines have them as separate fields."""
+"""This attribute of a record has a dict of the values in its message. JSON lines have them as separate fields."""
 
 
 def configure(level: str, form: str) -> None:

@@ -10,11 +10,12 @@ LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
 REFRESH_PATH: Final = "/api/auth/refresh"
 SOCKET_PATH: Final = "/ws/cluster"
 RECORDING_PATH: Final = "/api/recording"
-"""A part of the recording of a gateway that watches a real cluster, as a file. `?since=` and `?until=` are nanoseconds
-since the epoch.
+"""This path serves a part of the recording of a gateway that watches a real cluster, as a file.
+
+`?since=` and `?until=` are nanoseconds since the epoch.
 """
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
-"""The longest part that a gateway sends at once."""
+"""A gateway sends no longer part at once."""
 
 
 class LoginRequest(Struct, frozen=True, gc=False):

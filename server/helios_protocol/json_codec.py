@@ -7,7 +7,7 @@ import msgspec
 from helios_protocol.messages import Malformed
 
 DECODE_ERRORS: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
-"""Everything that msgspec raises for bad input. 100 000 nested brackets are a RecursionError."""
+"""msgspec raises these errors for bad input. 100 000 nested brackets are a RecursionError."""
 
 T = TypeVar("T")
 

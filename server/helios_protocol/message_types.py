@@ -118,14 +118,14 @@ _MESSAGES: Final = (
         is_periodic=True,
     ),
 )
-"""The message types, in the order of the documented API, which is also that of the switches."""
+"""The message types are in the order of the documented API, which is also that of the switches."""
 MESSAGE_TYPES: Final = {name: message for message in _MESSAGES for name in message.names}
 SUBSCRIPTIONS: Final = {
     message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription
 }
 PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
 PUSHED: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
-"""The bodies that report a change."""
+"""These bodies report a change."""
 
 
 def topic_of(message_type: str) -> Topic | None:

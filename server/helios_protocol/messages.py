@@ -28,20 +28,20 @@ from helios_protocol.timestamps import (
 )
 
 MAX_INT64: Final = 2**63 - 1
-"""The largest int64. Terms and indices are uint64, but a larger value is an underflow (0 - 1) in the gateway."""
+"""Terms and indices are uint64, but a value above the largest int64 is an underflow (0 - 1) in the gateway."""
 BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
 LAST_TIME_S: Final = 253_402_300_799
-"""The end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
+"""This is the end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
 
 MAX_TEXT: Final = 1_000
-"""Characters per name, address, error or other text."""
+"""A name, an address, an error or another text has at most this many characters."""
 MAX_MEMBERS: Final = 100
-"""Members of a cluster. A Raft cluster rarely has more than nine."""
+"""A cluster can have at most this many members. A Raft cluster rarely has more than nine."""
 MAX_METRICS: Final = 2_000
 MAX_LABELS: Final = 100
-"""The maximum number of labels per metric."""
+"""A metric has at most this many labels."""
 MAX_ITEMS: Final = 10_000
-"""The maximum number of items per list of numbers or of past events."""
+"""A list of numbers or of past events has at most this many items."""
 
 Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 

@@ -39,9 +39,9 @@ NS_PER_MS: Final = 1_000_000
 MINUTE_NS: Final = 60 * NS
 DAY_NS: Final = 86_400 * NS
 MAX_TIME_NS: Final = 2**62
-"""The limit for what a user types. As a time, this is in the year 2116; as a duration, 146 years."""
+"""This is the limit for what a user types. As a time, this is in the year 2116; as a duration, 146 years."""
 ZERO_TIME_S = -62_135_596_800
-"""Go's zero time, 0001-01-01T00:00:00Z, in seconds since the epoch. A gateway sends it for "never"."""
+"""This is Go's zero time, 0001-01-01T00:00:00Z, in seconds since the epoch. A gateway sends it for "never"."""
 
 
 def parse_timestamp(text: str) -> EpochNs | None:
@@ -100,7 +100,7 @@ _PART = r"(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|d|h|m|s)"
 _DURATION = re.compile(rf"([+-]?)((?:{_PART})+)\Z", re.ASCII)
 _PARTS = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|d|h|m|s)", re.ASCII)
 _WHOLE_UNITS = re.compile(r"(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,6})s)?\Z", re.ASCII)
-"""The usual case of both forms, which can be parsed faster."""
+"""This is the usual case of both forms, which can be parsed faster."""
 _PLAIN_NUMBER = re.compile(r"[+-]?\d+(?:\.\d*)?\Z", re.ASCII)
 
 

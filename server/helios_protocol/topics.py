@@ -17,4 +17,4 @@ class Topic(StrEnum):
 
 
 ALL_TOPICS: Final = frozenset(Topic)
-"""The topics of a client that has never sent a `subscribe` (guide, "Default Subscription")."""
+"""These are the topics of a client that has never sent a `subscribe` (guide, "Default Subscription")."""

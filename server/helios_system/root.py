@@ -14,14 +14,14 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 _MAX_LINKS: Final = 40
-"""How many links a path can go through, as on Linux."""
+"""A path can go through this many links, as on Linux."""
 _FOLDERS: Final = {
     "XDG_CONFIG_HOME": ".config",
     "XDG_DATA_HOME": ".local/share",
     "XDG_STATE_HOME": ".local/state",
     "XDG_CACHE_HOME": ".cache",
 }
-"""The variables of the XDG Base Directory Specification, with their defaults in the home folder."""
+"""These are the variables of the XDG Base Directory Specification, with their defaults in the home folder."""
 
 
 class UntrustedError(OSError):

@@ -35,7 +35,7 @@ from helios_system.tasks import in_background
 from helios_system.timeouts import wait_at_most
 
 CLOSE_TIMEOUT_S: Final = 4.0
-"""How long to wait until an interrupted check has closed its connection."""
+"""An interrupted check gets this long to close its connection."""
 
 
 @dataclass(frozen=True)

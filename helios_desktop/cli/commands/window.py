@@ -39,7 +39,7 @@ _NO_KEYS: Final = (
     "foreground, without redirections; with timeout, add --foreground."
 )
 WITHOUT_TERMINAL_S: Final = 30.0
-"""How long `--or-terminal` runs without a terminal."""
+"""Without a terminal, `--or-terminal` runs for this long."""
 _SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
 _MAX_SIDE: Final = 16_384
 _DEFAULT_SIZE: Final = (1280, 800)

@@ -21,9 +21,9 @@ CRITICAL: Final = "#ff8a80"
 RAISED: Final = "on #2a2f36"
 """The colours are those of the window's dark theme."""
 BOX_MARGIN: Final = 4
-"""The columns that a box needs for itself."""
+"""A box needs this many columns for itself."""
 BRAILLE: Final = 0x2800
-"""The empty pattern. Each of the eight dots adds one bit."""
+"""This is the empty pattern. Each of the eight dots adds one bit."""
 
 _ASCII: Final = str.maketrans("╱╭╮╰╯─│━┃→★●▲◆✕·›…—−µ×≈↑↓“”’", '/++++-|=|>*o!+x.>~--ux~^v""\'') | {
     BRAILLE + dots: ord(" _-=#"[math.ceil(dots.bit_count() / 2)]) for dots in range(256)

@@ -34,7 +34,7 @@ _MIN_TOP_MS: Final = 10
 _LOG_RATIO: Final = 20
 """The scale is logarithmic if the peak is this many times the median."""
 _DOTS: Final = ((0, 0x40, 0x44, 0x46, 0x47), (0, 0x80, 0xA0, 0xB0, 0xB8))
-"""The bits of a column that is zero to four dots high, in the left and in the right half of a cell."""
+"""These bits draw a column that is zero to four dots high, in the left and in the right half of a cell."""
 
 
 class MemberGraph(NamedTuple):

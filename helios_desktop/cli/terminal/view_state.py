@@ -18,7 +18,7 @@ from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
 from helios_protocol.names import sorted_names
 
 MAX_ROWS: Final = 500
-"""How many incidents are listed, and how many rows of the timeline."""
+"""At most this many incidents are listed, and as many rows of the timeline."""
 
 
 @dataclass(frozen=True)

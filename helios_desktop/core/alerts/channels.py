@@ -38,16 +38,16 @@ COMMAND_TIMEOUT_S: Final = 30.0
 _MAX_TEXT_CHARACTERS: Final = 1_000
 _MAX_OUTPUT_BYTES: Final = 1_000
 _LAST_OUTPUT_S: Final = 1.0
-"""How long output is read after a command has exited. A process that it started can keep the pipe open."""
+"""Output is read for this long after a command has exited. A process that it started can keep the pipe open."""
 _WEBHOOK_TIMEOUT_S: Final = 15.0
 _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
-"""Matches what a chat takes for a mention, a channel or a link: `@all`, `[a](b)`, `https://` and `example.com`."""
+"""A chat takes these for a mention, a channel or a link: `@all`, `[a](b)`, `https://` and `example.com`."""
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
-"""Matches links. Our texts have none, but a server can put a link into a name, and another recorder into any text."""
+"""Our texts have no links, but a server can put one into a name, and another recorder into any text."""
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
-"""Matches a shell variable or a URL in place of a program. Both can be secret, and errors name the program."""
+"""A shell variable or a URL can stand in place of a program. Both can be secret, and errors name the program."""
 _Time = Annotated[EpochNs, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)

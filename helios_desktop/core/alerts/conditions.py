@@ -233,17 +233,17 @@ def _observer_lost(name: str, text: str, severity: Severity, since_ns: int | Non
 
 
 MAX_RESOLVED: Final = 200
-"""The maximum number of resolved alerts that are kept."""
+"""At most this many resolved alerts are kept."""
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
     {"incident": 0, "observer_lost": 15.0, "not_recording": 10.0}
 )
-"""How long a condition must last before there is an alert. For an incident, `urgency.py` decides that."""
+"""A condition must last this long before there is an alert. For an incident, `urgency.py` decides that."""
 MAX_CHECK_INTERVAL_NS: Final = 3 * NS
 """At most this much time counts between two checks. After that, this machine was asleep, or its timers are late."""
 REPEAT_NS: Final = 600 * NS
 """A problem of the monitor that comes back within this time continues the old alert."""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
-"""How long such a problem must be gone until its alert is resolved: the first time, the second time, and later."""
+"""Such a problem must be gone for this long to resolve its alert: the first time, the second time, and later."""
 
 
 class Alerts(Struct, frozen=True, gc=False):

@@ -20,9 +20,9 @@ from helios_protocol.timestamps import NS, EpochNs
 MAX_ENTRIES: Final = 1_000
 """If a channel fails for longer than it takes to have this many alerts, the oldest resolved ones are dropped."""
 KEPT_ENTRIES: Final = 20
-"""How many finished entries are kept, so that a gateway with an older log does not send them again."""
+"""This many finished entries are kept, so that a gateway with an older log does not send them again."""
 REPEAT_NS: Final = 3_600 * NS
-"""How often an alert about the monitor itself is repeated. While it lasts, silence does not mean that all is well."""
+"""An alert about the monitor itself is repeated this often. While it lasts, silence does not mean that all is well."""
 
 
 class Stage(NamedTuple):
@@ -35,7 +35,7 @@ class Stage(NamedTuple):
 
 _NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
-"""The limit of the counters in the log, which other recorders can write to.
+"""This is the limit of the counters in the log, which other recorders can write to.
 
 An odd number of votes means that an alert is over. Votes stop rising at this limit, so the limit is odd: otherwise
 a forged entry with the highest number would keep its alert open for ever.

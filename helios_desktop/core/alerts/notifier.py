@@ -42,9 +42,9 @@ from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
-"""The number of checks for which a notification is left to the sending gateway, which may lack a channel or a route."""
+"""For this many checks, a notification is left to the sending gateway, which may lack a channel or a route."""
 _SAVE_WAIT_S: Final = 2.0
-"""How long a notification waits for the log to be written. A disk that hangs must not keep it back."""
+"""A notification waits at most this long for the log to be written. A disk that hangs must not keep it back."""
 _SAVE_RETRY_S: Final = 5.0
 _RESERVED_BYTES: Final = 64 * 1024
 """The file is padded to this size, so that it can be overwritten while the disk is full."""

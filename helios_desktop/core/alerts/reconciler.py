@@ -30,13 +30,13 @@ from helios_desktop.core.model.health import Health
 from helios_protocol.timestamps import NS
 
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
-"""Alerts about this process, which no other recorder can send or resolve."""
+"""These alerts are about this process, so no other recorder can send or resolve them."""
 UNSEEN_END_CHECKS: Final = 15
 """An alert must seem over for this many checks if its end was not just seen. Some rules need that long to find it."""
 LAG_CHECKS: Final = 20
 """Two recorders can see the same change this many checks apart."""
 EXCHANGE_CHECKS: Final = 10
-"""How long a change of the log can take to reach the other recorders, and their reaction to come back."""
+"""Within this many checks, a change of the log reaches the other recorders, and their reaction comes back."""
 _OVER_CHECKS: Final = 3
 """A trouble is over if it is absent for this many checks. A shorter pause does not end it for one recorder either."""
 

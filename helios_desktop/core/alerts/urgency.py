@@ -14,7 +14,7 @@ from helios_protocol.timestamps import NS, EpochNs
 SLOW_FOR_S: Final = 60
 """Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""
 _FAILING_FOR_S: Final = 15
-"""Replaces `SLOW_FOR_S` if writes fail, and no other trouble explains that. It is twice etcd's request timeout, 7 s."""
+"""This replaces `SLOW_FOR_S` if writes fail for no other known reason. It is twice etcd's request timeout, 7 s."""
 _MAX_REPEATS: Final = 2
 """Within an incident, the same trouble is announced at most this often, unless it is critical."""
 _SLOW: Final = "slow"

@@ -44,7 +44,7 @@ from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.topics import Topic
 
 _MAX_OBSERVATIONS: Final = 5_000
-"""Far more than a real state has. A manipulated one could have millions."""
+"""A real state has far fewer observations. A manipulated one could have millions."""
 
 T = TypeVar("T")
 _log = logging.getLogger(__name__)

@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS, EpochNs
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
 _FIRST_STATUS_NS: Final = 4 * NS
-"""How long the first status of a member is awaited. By then, a request has timed out."""
+"""The first status of a member is awaited for this long. By then, a request has timed out."""
 _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."

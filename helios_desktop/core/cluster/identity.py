@@ -20,7 +20,7 @@ from helios_desktop.core.model.report import MemberReport, Sourced
 from helios_desktop.core.sources.reader import Reading
 
 _SIMULATED: Final = "simulated\t"
-"""The prefix of a simulated member's name. A real name has no control characters."""
+"""This is the prefix of a simulated member's name. A real name has no control characters."""
 
 
 class Checked(NamedTuple):

@@ -41,9 +41,9 @@ MAX_MESSAGE_TYPES: Final = 32
 NO_ANSWER: Final = frozenset(
     {Cause.REFUSED, Cause.UNREACHABLE, Cause.TIMEOUT, Cause.NO_RESPONSE, Cause.SERVER_CLOSED, Cause.SILENT}
 )
-"""The failures that a dead server causes. All others need one that responds, or are the monitor's own."""
+"""A dead server causes these failures. All others need one that responds, or are the monitor's own."""
 NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
-"""Phases in which the monitor does not try to connect."""
+"""In these phases, the monitor does not try to connect."""
 
 
 class TopicState(Struct, frozen=True, gc=False):

@@ -90,7 +90,7 @@ GATEWAY: Final = ConnectChoice(
     qualify=_as_gateway,
 )
 CHOICES: Final = [GATEWAY]
-"""Plugins add theirs."""
+"""Plugins add their own choices to these."""
 LOGS: Final = DialogChoice("Log files", "For a past etcd incident")
 """This choice has no addresses, so `LogFiles` replaces the form."""
 

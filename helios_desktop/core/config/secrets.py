@@ -31,7 +31,7 @@ REAL_KEYRINGS: Final = frozenset(
 """Other backends write plain text or nothing. If keyrings.alt is installed, keyring selects one of them silently."""
 NOTICE_AFTER_S: Final = 2.0
 GIVE_UP_AFTER_S: Final = 40.0
-"""Enough to type a password. The prompt can also be on a screen that nobody sees, as after a login over SSH."""
+"""This is enough to type a password. The prompt can also be on a screen that nobody sees, as after a login over SSH."""
 WAITING: Final = "Waiting for the system's keyring, which may be locked. Answer its prompt on the desktop."
 GAVE_UP: Final = "The system's keyring did not respond, so it is not used. Unlock it, or give the secret another way."
 _NOT_DELETED: Final = (

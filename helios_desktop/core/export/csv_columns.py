@@ -17,20 +17,20 @@ from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS
 
 BYTE_ORDER_MARK: Final = "\ufeff"
-"""The start of a CSV file. Without it, Excel does not read UTF-8."""
+"""A CSV file begins with this mark. Without it, Excel does not read UTF-8."""
 _SIGNS: Final = "-=+@\uff1d\uff0b\uff0d\uff20"
-"""What a formula begins with. The last four are the full-width forms, which Excel also accepts (OWASP)."""
+"""A formula begins with one of these. The last four are the full-width forms, which Excel also accepts (OWASP)."""
 _FORMULA: Final = f'(?=[ "]*[{_SIGNS}])'
 _FORMULA_STARTS: Final = {
     delimiter: re.compile(rf"\A(?=[\t\r\n])|(?:\A|[{others}|\r\n]){_FORMULA}")
     for delimiter, others in {",": ";\t", "\t": ";,"}.items()
 }
-"""By the delimiter of the file. A spreadsheet that splits at another one ignores the quotes around our cells."""
+"""The key is the file's delimiter. A spreadsheet that splits at another one ignores the quotes around our cells."""
 _SEPARATOR_IN_JSON: Final = re.compile(f"[;|]{_FORMULA}")
 _CONVERTED: Final = re.compile(
     r"(?!(?:0|[1-9]\d{0,10})\Z)\d+(?:[.,:/-]\d+){0,2}(?:e[+-]?\d+)?", re.IGNORECASE | re.ASCII
 )
-"""Names that a spreadsheet would change into a date or another number, such as 1-2, 0012, 12e3 or 16 digits."""
+"""A spreadsheet would change these names into a date or another number: 1-2, 0012, 12e3 or 16 digits."""
 _MAX_CELL_LENGTH: Final = 32_767
 """Excel splits a row that has a longer cell."""
 

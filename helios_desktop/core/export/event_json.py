@@ -19,7 +19,7 @@ from helios_protocol.messages import CustomMetrics, StateChange
 from helios_protocol.timestamps import NS, format_timestamp, timestamp_or_none
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
-"""The documented keys of a message."""
+"""These are the documented keys of a message."""
 
 _decode_json: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 

@@ -21,7 +21,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
 
 EVERYTHING: Final = EventFilter()
-"""The filter that selects all events."""
+"""This filter selects all events."""
 
 
 class KeptTimeline:

@@ -27,7 +27,7 @@ _GROUPED_AT_ONCE: Final = 50_000
 _MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # within a word, _ is no markup
 _WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
 _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
-"""What tickets and chats make a link of: a URL, a mail address, a mention or a domain."""
+"""Tickets and chats make a link of a URL, a mail address, a mention or a domain."""
 
 
 def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:

@@ -52,13 +52,13 @@ from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
-"""How many characters of a raw message are shown."""
+"""This many characters of a raw message are shown."""
 MAX_LINES: Final = 100
 MAX_DESCRIPTIONS: Final = 5
 """The most important incidents are described in full."""
 MAX_ROWS: Final = 100
 _NAME_LENGTH: Final = 18
-"""How many characters of a name fit beside a lane or a line."""
+"""This many characters of a name fit beside a lane or a line."""
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _MAX_GROUPED: Final = 10_000
@@ -71,7 +71,7 @@ _SIGNS: Final = {
     "back": "M8 4A4 4 0 1 1 7.9 4Z",
     "leader": "M8 1L10.1 5.7L15 6.2L11.3 9.6L12.4 14.6L8 12L3.6 14.6L4.7 9.6L1 6.2L5.9 5.7Z",
 }
-"""The SVG paths of the signs in *What happened*."""
+"""These are the SVG paths of the signs in *What happened*."""
 
 
 class Table(NamedTuple):

@@ -37,7 +37,7 @@ COLUMNS: Final = 600
 MAX_LANES: Final = 20
 GRAPH_WIDTH: Final = 1_000
 GRAPH_HEIGHT: Final = 100
-"""The units of a path, which is stretched to the width and height of its graph."""
+"""These are the units of a path, which is stretched to the width and height of its graph."""
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """No line connects samples that are further apart, also if their series has no break there."""

@@ -24,7 +24,7 @@ _DATA_TITLES: Final = {
     "split_brain": "Writes may have been lost",
     "data_differs": "Data differed between members",
 }
-"""The causes that matter more than any outage, the worst first."""
+"""These causes matter more than any outage. The worst comes first."""
 
 
 @dataclass(frozen=True)

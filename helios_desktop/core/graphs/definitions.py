@@ -52,7 +52,7 @@ LAG: Final = "lag"
 TERM: Final = "term"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
-"""The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
+"""This graph of a rule takes the place of the latency if a source measures disks and not RPCs."""
 _APPEND_ENTRIES: Final = "append_entries"
 _P50_AND_P99: Final = "p50 and p99"
 _STATISTICS: Final = {

@@ -36,7 +36,7 @@ from helios_system.root import check_opened, resolve_output
 _log = logging.getLogger(__name__)
 
 CHECKPOINT_EVERY: Final = 500
-"""Number of observations between two checkpoints: at most this many must be folded to reach any point in time."""
+"""A checkpoint follows this many observations, so no more must be folded to reach any point in time."""
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
 """Large observations get a checkpoint sooner, because nothing after the last one can be deleted to free space."""
 _OVERLOADED_INTERVAL_S: Final = 1.0

@@ -27,7 +27,7 @@ _MAX_BYTES_BEFORE_LAST_LINE: Final = 8 * MAX_CHARACTERS
 _MAX_TEXT: Final = 17 * 1024 * 1024
 """No source accepts a message of more than 16 MiB."""
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
-"""If a control character counts as one byte. An invalid byte of a message has become a character of three."""
+"""This limit counts a control character as one byte. An invalid byte of a message has become three bytes."""
 _FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
 
 _Count = Annotated[int, Meta(ge=0, le=2**31)]

@@ -32,10 +32,10 @@ _WAL_PAGES: Final = _WAL_BYTES // 4096
 _WRITER_CACHE_KIB: Final = 128
 """A journal is appended to, so few pages are used again. SQLite's default would fill 2 MB per cluster with old ones."""
 MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
-"""The largest value that is read. The program's own largest values are frames as escaped JSON."""
+"""No larger value is read. The program's own largest values are frames as escaped JSON."""
 _MAX_SQL_BYTES: Final = 1_000_000
 _CHECK_STEPS: Final = 1_000_000
-"""Steps of SQLite's virtual machine between two checks, about 20 ms. Each check waits for the interpreter lock."""
+"""SQLite runs this many steps between two checks, about 20 ms. Each check waits for the interpreter lock."""
 _FREE_STEPS: Final = 2_000_000
 _STEPS_PER_BYTE: Final = 10
 """A statement that reads a whole file takes less than one step per byte."""

@@ -42,7 +42,7 @@ class UnsupportedSqliteError(sqlite3.Error):
 
 
 PRIMARY_CODE: Final = 0xFF
-"""Masks the primary part of an extended result code (SQLite, "Result and Error Codes")."""
+"""This masks the primary part of an extended result code (SQLite, "Result and Error Codes")."""
 
 _DAMAGE: Final = frozenset(
     {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}
@@ -60,7 +60,7 @@ _REASONS: Final = {
     sqlite3.SQLITE_IOERR_WRITE: "write error: the disk is failing, or a quota is exceeded",
     sqlite3.SQLITE_IOERR: "disk error",
 }
-"""The reason to show for an extended or primary result code of SQLite."""
+"""This maps an extended or primary result code of SQLite to the reason that is shown."""
 
 
 class DamagedError(Exception):
@@ -100,7 +100,7 @@ class AlreadyRecordingError(OSError):
 Failure = sqlite3.Error | OSError | DamagedError | SchemaError
 
 FAILURES: Final = (sqlite3.Error, OSError, DamagedError, SchemaError)
-"""All errors that opening and writing a file can raise."""
+"""Opening and writing a file can raise these errors."""
 
 
 def is_damage(error: Failure) -> bool:

@@ -18,7 +18,7 @@ from helios_protocol.messages import Malformed, PeerChange, StateChange
 from helios_protocol.timestamps import EpochNs
 
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
-"""The length up to which a message is copied into each event that follows from it. Its chunk has all of it."""
+"""Up to this length, a message is copied into each event that follows from it. Its chunk has all of it."""
 EVENT_COLUMNS: Final = "id, at_ns, seq, type, node, observer, is_derived, summary, raw, details"
 _ROWS_PER_INSERT: Final = 500
 

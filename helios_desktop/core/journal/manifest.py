@@ -17,13 +17,13 @@ from helios_desktop.core.model.observation import Int64
 from helios_protocol.timestamps import NS, EpochNs
 
 MANIFEST: Final = "manifest"
-"""The manifest's key in `meta`. A journal has no manifest, because it grows."""
+"""This is the manifest's key in `meta`. A journal has no manifest, because it grows."""
 
 BETWEEN_RUNS: Final = "not recording"
-"""The reason of a gap between two runs. Programs read it, so it never changes."""
+"""This is the reason of a gap between two runs. Programs read it, so it never changes."""
 
 DELETED: Final = "let go"
-"""The reason of a gap that retention left within a run. Programs read it, so it never changes."""
+"""This is the reason of a gap that retention left within a run. Programs read it, so it never changes."""
 
 
 class MissingSpan(Struct, frozen=True):

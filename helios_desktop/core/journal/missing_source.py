@@ -15,7 +15,7 @@ from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.json_codec import DECODE_ERRORS
 
 _RELEASED: Final = frozenset({"etcd", "etcd logs"})
-"""The names that releases write. Any other is that of a later version, whose events are shown as recorded."""
+"""Releases write these names. Any other is that of a later version, whose events are shown as recorded."""
 _MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 _FIRST_OBSERVATIONS: Final = 100
 

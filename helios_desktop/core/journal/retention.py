@@ -34,9 +34,9 @@ GIB: Final = 1024**3
 DAY_S: Final = 86_400.0
 PAGES_PER_STEP: Final = 1_000
 _SHARE_PER_STEP: Final = 0.005
-"""The share of the segments that one step deletes. Each step reads all of them, so one by one would take minutes."""
+"""One step deletes this share of the segments. Each step reads all of them, so one by one would take minutes."""
 SPARE_PAGES: Final = 1_000
-"""Number of empty pages that stay in the file. New rows use them, so that the file neither shrinks nor grows."""
+"""This many empty pages stay in the file. New rows use them, so that the file neither shrinks nor grows."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
 LOG_INTERVAL_NS: Final = 3_600 * NS
 """A full journal loses a segment every few minutes, so each reason is logged only this often."""

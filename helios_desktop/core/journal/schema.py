@@ -27,18 +27,18 @@ from helios_desktop.core.journal.errors import (
 )
 
 APPLICATION_ID: Final = 0x48_45_4C_49
-"""“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
+"""The `application_id` in the header of the file spells “HELI”. `file` and this program recognise it."""
 VERSION: Final = 4
 OWNER: Final = "owner"
 PLACES: Final = "places"
-"""The keys in `meta` by which a cluster finds its journal (`histories.py`). A recording does not have them."""
+"""A cluster finds its journal by these keys in `meta` (`histories.py`). A recording does not have them."""
 CLOCK_DIFFERS: Final = "clock_differs"
 """This key is not empty if the servers' time last differed from ours by more than a day."""
 
 HAS_OTHER_CHARACTERS: Final = (
     "summary || type || node || observer || raw GLOB '*[^\t\n -\u012f\u2010-\u205f\u2190-\u21ff]*'"
 )
-"""The condition for events with characters other than common Latin letters, punctuation and arrows.
+"""This is the condition for events with characters other than common Latin letters, punctuation and arrows.
 
 FTS5 knows only Unicode 6.1, so it can find other words in these events than `event_filter.tokens` does.
 """
@@ -144,7 +144,7 @@ _STATISTICS: Final = frozenset(
     ("table", name, name, f"CREATE TABLE {name}({columns})")
     for name, columns in (("sqlite_stat1", "tbl,idx,stat"), ("sqlite_stat4", "tbl,idx,neq,nlt,ndlt,sample"))
 )
-"""Tables that SQLite adds to a file if someone runs ANALYZE."""
+"""SQLite adds these tables to a file if someone runs ANALYZE."""
 
 _SCHEMA: Final = "SELECT type, name, tbl_name, sql FROM sqlite_schema"
 

@@ -28,7 +28,7 @@ from helios_protocol.timestamps import EpochNs
 PUT_CHECKPOINT: Final = "INSERT OR IGNORE INTO checkpoint VALUES (?, ?, ?, ?, ?, ?, ?)"
 PUT_GAP: Final = "INSERT INTO gap (since_ns, until_ns, reason, lost) VALUES (?, ?, ?, ?)"
 NOT_FETCHED: Final = "not fetched from the recorder yet"
-"""The reason of a gap that the recording of a gateway will fill."""
+"""This is the reason of a gap that the recording of a gateway will fill."""
 
 
 @dataclass(frozen=True)

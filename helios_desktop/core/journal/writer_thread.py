@@ -39,22 +39,22 @@ from helios_protocol.timestamps import EpochNs
 
 MAX_BYTES: Final = 64 * 1024 * 1024
 ITEM_BYTES: Final = 400
-"""Approximate memory use of an observation without its text, and of each of its events."""
+"""An observation without its text takes about this much memory, and so does each of its events."""
 
 BATCH_INTERVAL_S: Final = 0.1
-"""How long the first observation of a batch waits for others. It is on the disk within a quarter of a second."""
+"""The first observation of a batch waits this long for others. It is on the disk within a quarter of a second."""
 BATCH_ITEMS: Final = 8_192
 RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
 RETENTION_INTERVAL_S: Final = 10.0
 _RETENTION_CPU_S: Final = 0.01
-"""The CPU time that retention can use per interval.
+"""Retention can use this much CPU time per interval.
 
 It reads every checkpoint, so a long journal is checked less often, but at least once in `_MAX_INTERVALS`.
 """
 _MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2
-"""How often a batch is tried if writing it raises an unexpected error."""
+"""A batch is tried this often if writing it raises an unexpected error."""
 _INTERNAL_ERROR: Final = "internal error"
 
 _log = logging.getLogger(__name__)

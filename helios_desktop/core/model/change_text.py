@@ -31,9 +31,9 @@ _ADDED_WORDS: Final = {
     "node_reachable": "was",
     "status_resumed": "reported",
 }
-"""The words that a sentence adds to the summary, which is what a journal's full-text index has.
+"""A sentence adds these words to the summary, which is what a journal's full-text index has.
 
-Only for the types that the timeline looks up in that index.
+Only the types that the timeline looks up in that index are listed.
 """
 _PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster", "promoted": "to a voter"}
 

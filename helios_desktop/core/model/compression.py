@@ -9,7 +9,7 @@ from typing import Final
 MAX_RATIO: Final = 50
 """The messages of a healthy cluster compress about 20 times. zlib itself allows more than 1000."""
 MAX_BYTES: Final = 128 * 1024 * 1024
-"""The limit for any one value. A frame has at most 16 MiB, and JSON can escape one byte as six."""
+"""This is the limit for any one value. A frame has at most 16 MiB, and JSON can escape one byte as six."""
 
 
 def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:

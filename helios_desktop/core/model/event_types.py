@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 OTHER_CLUSTER: Final = frozenset({"cluster_reset", "unknown_members", "simulation_began"})
-"""The events that say that the addresses may lead to another cluster than before."""
+"""These events say that the addresses may lead to another cluster than before."""
 
 
 class Severity(IntEnum):
@@ -23,7 +23,7 @@ class Severity(IntEnum):
 
 
 SEVERITY_SIGNS: Final = {Severity.INFO: "·", Severity.NOTICE: "◆", Severity.WARNING: "▲", Severity.CRITICAL: "✕"}
-"""The signs in the window, the terminal and reports, so that a severity is never shown by colour alone."""
+"""The window, the terminal and reports use these signs, so that a severity is never shown by colour alone."""
 
 
 class EventType(Struct, frozen=True):
@@ -273,7 +273,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "If this happens again, check the time synchronisation of that machine.",
     ),
 }
-"""The event types by name. The messages of the documented API come first, in its order."""
+"""These are the event types by name. The messages of the documented API come first, in its order."""
 _UNKNOWN_TYPE: Final = EventType(
     Severity.NOTICE,
     "A message of a type that this version does not know; it is kept unchanged. "
@@ -281,9 +281,9 @@ _UNKNOWN_TYPE: Final = EventType(
 )
 BEGIN_TYPES: Final = frozenset({"incident", "outage", "incident_noted"})
 INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
-"""The events that report the beginning, the changes and the end of an incident."""
+"""These events report the beginning, the changes and the end of an incident."""
 PERIODIC_LEFT_OUT: Final = "Periodic messages, like status and latency, are left out."
-"""What `tail` and the exports say if they leave out the `PERIODIC_TYPES`."""
+"""`tail` and the exports say this if they leave out the `PERIODIC_TYPES`."""
 
 
 def severity_of(event_type: str) -> Severity:

@@ -37,7 +37,7 @@ _MONTHS: Final = (
     "November",
     "December",
 )
-"""`strftime` would translate them, because Qt sets the locale of the process."""
+"""`strftime` would translate the months, because Qt sets the locale of the process."""
 
 
 def plain_numbers(text: str) -> str:

@@ -38,7 +38,7 @@ _CAUSE_WORDS: Final = {
     "disk_hangs": "hung disk",
     "data_differs": "different data",
 }
-"""The words that users see for a cause, if they differ from its name."""
+"""Users see these words for a cause, if they differ from its name."""
 
 
 class Certainty(StrEnum):

@@ -26,7 +26,7 @@ _COLOURS: Final = (
     ("#c4ecff", "#4a5a70"),
     ("#45b649", "#14501a"),
 )
-"""None is amber or red, which stand for problems."""
+"""No member is amber or red, because those colours stand for problems."""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
 
 

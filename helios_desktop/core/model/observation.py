@@ -18,7 +18,7 @@ from helios_desktop.core.model.formatting import age_text
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, TimeKind, parse_timestamp
 
 STATUS_PERIOD_S: Final = 5.0
-"""How often a Helios gateway sends a status (guide, "Status Update")."""
+"""A Helios gateway sends a status this often (guide, "Status Update")."""
 STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 """JSON allows larger numbers, but no time is larger."""
@@ -26,13 +26,13 @@ MAX_SLOWDOWN: Final = 4
 """Sessions can poll this many times less often than usual. Beyond this, the graphs of metrics would have gaps."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
-"""The `observer` of ticks, which come from the monitor itself."""
+"""This is the `observer` of ticks, which come from the monitor itself."""
 _NOT_QUOTED: Final = frozenset({"level", "ts", "msg", "local-member-id"})
 _MEMBER_ID: Final = re.compile(r"\b[0-9a-f]{8,16}\b")
 _MAX_QUOTE: Final = 240
 
 HELIOS_SOURCE: Final = "helios"
-"""The name of the source of each address and observer that names no other."""
+"""This is the name of the source of each address and observer that names no other."""
 
 
 class Kind(StrEnum):
@@ -83,11 +83,11 @@ class Phase(StrEnum):
 
 
 FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
-"""Phases after a connection or an attempt has failed."""
+"""These phases follow a connection or an attempt that has failed."""
 RECEIVING: Final = frozenset({Phase.LIVE, Phase.POLLING})
-"""Phases in which status messages are expected."""
+"""In these phases, status messages are expected."""
 CONNECTED: Final = RECEIVING | {Phase.SYNCING}
-"""Phases with an open WebSocket, or with REST responses instead."""
+"""In these phases, a WebSocket is open, or REST responses arrive instead."""
 
 
 class Cause(StrEnum):

@@ -12,13 +12,13 @@ from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.timestamps import MINUTE_NS, NS
 
 MAX_FOUND_SESSIONS: Final = 16
-"""The sessions that member lists can open. Each has its own limits, and one server can pose as many members."""
+"""Member lists can open this many sessions. Each has its own limits, and one server can pose as many members."""
 NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_FOUND_SESSIONS
 TRIES_PER_MINUTE: Final = 200
-"""Maximum number of connections that find out which address leads to a member."""
+"""At most this many connections per minute find out which address leads to a member."""
 _LINE_BYTES: Final = 100
 _ROW_BYTES: Final = 400
-"""About what the journal stores for an observation and for an event, apart from the texts."""
+"""The journal stores about this much for an observation and for an event, apart from the texts."""
 
 
 class Allowance:

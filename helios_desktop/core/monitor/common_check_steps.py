@@ -50,7 +50,7 @@ METRICS_WITHIN_S: Final = 6.0
 REASON_WITHIN_S: Final = 10.0
 """The log is read after the second status that fails."""
 CONNECTED_WITHIN_S: Final = 60.0
-"""How long to wait for the login, and for the WebSocket. A session gives up sooner, and says why."""
+"""The check waits this long for the login, and for the WebSocket. A session gives up sooner, and says why."""
 PONG_WITHIN_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
 """Times are shown to the second, so a larger difference between the clocks is visible."""

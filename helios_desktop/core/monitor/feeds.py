@@ -31,7 +31,7 @@ from helios_desktop.core.monitor.clock import Clock, shifted
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_BATCH: Final = 64
-"""Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
+"""A batch has at most this many frames. Batches help the window to keep up with 5 000 frames per second."""
 CLOCK_JUMP_NS: Final = 2 * NS
 """A smaller correction of the clock needs no event and no new run of the recording."""
 _CLOCK_NOISE_NS: Final = NS // 10

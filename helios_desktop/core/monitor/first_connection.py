@@ -15,7 +15,7 @@ from helios_protocol.messages import Malformed, ServerError
 from helios_protocol.timestamps import NS
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
-"""Two status periods of a gateway, and a second more than a session waits for its first response."""
+"""This is two status periods of a gateway, and a second more than a session waits for its first response."""
 
 
 OUTAGE_CAUSES: Final = frozenset(

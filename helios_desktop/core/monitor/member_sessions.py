@@ -44,7 +44,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name, keep_running, run_until_first_end
 
 READ_CREDENTIALS_NS: Final = 5 * NS
-"""How often to check for new credentials while a session is rejected."""
+"""While a session is rejected, it checks for new credentials this often."""
 
 _log = logging.getLogger(__name__)
 

@@ -67,13 +67,13 @@ _SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 _PAST_SLICE: Final = 24
-"""How many observations of the past are applied at once. They take about as long as one frame of the window."""
+"""This many observations of the past are applied at once. They take about as long as one frame of the window."""
 HISTORY_NS: Final = 86_400 * NS
-"""How far back to fetch what a gateway has recorded."""
+"""What a gateway has recorded is fetched this far back."""
 RECENT_NS: Final = 900 * NS
-"""How far the graphs go back for a gateway's new client; older values are in the history."""
+"""The graphs go this far back for a gateway's new client; older values are in the history."""
 _RECENT_EVENTS: Final = 2_000
-"""How many events are kept with `keeps_recent_only`: enough for a later message to complete an earlier event."""
+"""`keeps_recent_only` keeps this many events, so that a later message can still complete an earlier event."""
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]

@@ -11,7 +11,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 PUSH_TIMEOUT_NS: Final = 30 * NS
-"""Three times the slowest period: a topic that was pushed within this time need not be polled."""
+"""This is three times the slowest period: a topic that was pushed within this time need not be polled."""
 
 
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: EpochNs) -> frozenset[type[Body]]:

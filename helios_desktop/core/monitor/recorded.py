@@ -33,9 +33,9 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
 KEPT_DEMOS: Final = 3
-"""How many journals of earlier demo clusters are kept."""
+"""This many journals of earlier demo clusters are kept."""
 LOCK_POLL_S: Final = 1.0
-"""How often to check whether another process still records the cluster."""
+"""The monitor checks this often whether another process still records the cluster."""
 
 
 def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:

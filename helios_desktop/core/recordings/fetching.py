@@ -29,7 +29,7 @@ from helios_protocol.timestamps import EpochNs
 
 _ATTEMPTS: Final = 5
 _MAX_WAIT_S: Final = 600.0
-"""How long a part is requested again and again if the gateway asks for that."""
+"""A part is requested again for at most this long if the gateway asks for that."""
 _log = logging.getLogger(__name__)
 
 

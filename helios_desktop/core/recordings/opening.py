@@ -28,7 +28,7 @@ _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 """A larger recording is not checked for damage before it is shown, because that takes too long."""
 
 _MAX_ADDRESSES: Final = 1_000
-"""More than any cluster has. A manipulated recording can contain millions."""
+"""No cluster has this many addresses. A manipulated recording can contain millions."""
 
 _EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze judges them again."
 _LATER: Final = "Recorded by a later version: update Helios Desktop to see all that it found."

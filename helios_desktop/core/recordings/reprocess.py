@@ -32,7 +32,7 @@ from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint
 
 _BATCH: Final = 1_000
-"""The number of observations between two calls of a `OnProgress`."""
+"""`OnProgress` is called once per this many observations."""
 OnProgress = Callable[[int], None]
 """Takes the number of observations that are done since its last call. It may raise to cancel."""
 

@@ -19,7 +19,7 @@ _SECRET_KEY: Final = re.compile(r"(?:^|[?&;#])(?:access_)?(?:token|password|pass
 _SEPARATORS: Final = re.compile(r"[\s,]+")
 
 _ZONED: Final = re.compile(r"([0-9a-f:.]+%[\w.-]+)(:\d+)?", re.IGNORECASE | re.ASCII)
-"""An IPv6 address with a zone and an optional port: `fe80::1%eth0:8080`."""
+"""This matches an IPv6 address with a zone and an optional port: `fe80::1%eth0:8080`."""
 
 _LINK_SCHEME: Final = "helios:"
 

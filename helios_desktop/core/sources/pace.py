@@ -11,9 +11,9 @@ CALM_LEVELS: Final = math.log2(MAX_SLOWDOWN)
 """Up to this level, only calm clusters are polled less often."""
 MAX_LEVEL: Final = 2 * CALM_LEVELS
 _START_INTERVAL_S: Final = 0.05
-"""About what the TLS handshakes of one cluster take."""
+"""The TLS handshakes of one cluster take about this long."""
 _SETTLING_NS: Final = 4 * NS
-"""Times the earlier slowdown: the scrape that was already scheduled, and two at the faster pace."""
+"""Multiplied by the earlier slowdown, this covers the scrape already scheduled, and two at the faster pace."""
 
 
 class Throttle:

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.source import FileSource, LiveSource, MemberSou
 
 SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
 LIVE_SOURCES: Final[dict[str, LiveSource]] = {HELIOS.name: HELIOS}
-"""The live sources by `Address.source`."""
+"""These are the live sources by `Address.source`."""
 
 read_frame: Final = decode
 """Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""

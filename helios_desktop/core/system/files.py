@@ -18,7 +18,7 @@ WAL_SUFFIX: Final = "-wal"
 LOCK: Final = ".lock"
 """The lock belongs to the name of a file, not to its contents, so it does not move with the file."""
 PARTS: Final = (WAL_SUFFIX, "-shm", "-journal", "")
-"""The suffixes of the files that belong together. The main file is last: a new file must never find an old log."""
+"""Files with these suffixes belong together. The main file is last: a new file must never find an old log."""
 
 
 def size_of(path: Path) -> int:

@@ -23,10 +23,10 @@ from helios_desktop.core.system.version import PROGRAM
 
 LEVELS: Final = ("debug", "info", "warning", "error")
 MAX_BYTES: Final = 1_000_000
-"""The size at which the log is rotated. One older file is kept."""
+"""The log is rotated at this size. One older file is kept."""
 LOCK_TIMEOUT_S: Final = 1.0
 _LOGGERS: Final = {"helios_desktop": logging.DEBUG, "helios_system": logging.DEBUG, "helios_gateway": logging.WARNING}
-"""Loggers and their lowest levels. The demo's gateway would log each request."""
+"""Each logger has its own lowest level. The demo's gateway would log each request."""
 _SECRETS: Final = (
     re.compile(r"(?i)\b(?:bearer|basic)\s+\S+"),
     re.compile(r"(?i)(?:token|passw(?:or)?d|secret|authorization|cookie)[\"']?\s*[=:]\s*[^\s&;,]+"),

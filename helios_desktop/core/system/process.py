@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Final
 
 _SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
-"""The variables with secrets, including those of related tools. ETCDCTL_USER can be `name:password`."""
+"""These variables hold secrets, including those of related tools. ETCDCTL_USER can be `name:password`."""
 
 
 def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
@@ -46,11 +46,14 @@ def restore_library_path(environment: MutableMapping[str, str]) -> None:
 
 
 SWITCH_INTERVAL_S: Final = 0.001
-"""How long a thread keeps the interpreter while others wait. With Python's default of 5 ms, the event loop waits for
-the thread that writes the recording so often that it handles a quarter fewer messages."""
+"""A thread keeps the interpreter for this long while others wait.
+
+With Python's default of 5 ms, the event loop waits for the thread that writes the recording so often that it handles a
+quarter fewer messages.
+"""
 
 GC_THRESHOLD: Final = 20_000
-"""How many new containers start a garbage collection. A message creates a few, and hardly ever a reference cycle."""
+"""This many new containers start a garbage collection. A message creates a few, and hardly ever a reference cycle."""
 
 
 def tune() -> None:
@@ -105,7 +108,7 @@ def exit_signals() -> tuple[signal.Signals, ...]:
 
 
 EXIT_DEADLINE_S: Final = 5.0
-"""How long an exit can take. It needs a deadline: a thread cannot be stopped, and a write to a full pipe blocks."""
+"""An exit can take this long. It needs a deadline: a thread cannot be stopped, and a write to a full pipe blocks."""
 
 
 def exit_now(code: int) -> None:

@@ -18,7 +18,7 @@ _INSTALL: Final = {
     "dnf": ("dnf install --assumeyes",),
     "pacman": ("pacman --sync --needed --noconfirm",),
 }
-"""The commands of Debian and Ubuntu, of Fedora, and of Arch. The last of each takes the packages."""
+"""These are the commands of Debian and Ubuntu, of Fedora, and of Arch. The last of each takes the packages."""
 _ALWAYS: Final = {
     "libglib-2.0.so.0": ("libglib2.0-0", "glib2", "glib2"),
     "libGL.so.1": ("libgl1", "libglvnd-glx", "libglvnd"),
@@ -28,7 +28,7 @@ _ALWAYS: Final = {
     "libfontconfig.so.1": ("libfontconfig1", "fontconfig", "fontconfig"),
     "libgssapi_krb5.so.2": ("libgssapi-krb5-2", "krb5-libs", "krb5"),
 }
-"""The libraries that Qt needs even without a display, and their packages in the order of `_INSTALL`."""
+"""Qt needs these libraries even without a display. Their packages are in the order of `_INSTALL`."""
 _BY_PLATFORM: Final = {
     "xcb": {
         "libxcb-cursor.so.0": ("libxcb-cursor0", "xcb-util-cursor", "xcb-util-cursor"),
@@ -42,7 +42,7 @@ _BY_PLATFORM: Final = {
     "wayland": {"libwayland-cursor.so.0": ("libwayland-cursor0", "libwayland-cursor", "wayland")},
 }
 _DISPLAYS: Final = {"wayland": "WAYLAND_DISPLAY", "xcb": "DISPLAY"}
-"""The variable of each platform plugin, in the order in which Qt tries them."""
+"""This is the variable of each platform plugin, in the order in which Qt tries them."""
 
 
 def has_display() -> bool:

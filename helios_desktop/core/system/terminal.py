@@ -19,7 +19,7 @@ if sys.platform == "win32":
     import msvcrt
 
 _CONSOLE_MODE: Final = 0b111
-"""The two default flags, and ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
+"""These are the two default flags, and ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
 _CONTROL: Final = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufff0-\ufffb\ufffe\uffff]"
 )

@@ -16,9 +16,9 @@ IsCancelled = Callable[[], bool]
 
 PROGRESS_INTERVAL_S: Final = 0.05
 SLICE_S: Final = 0.01
-"""How long a job works before it lets the event loop finish its turn."""
+"""A job works for this long before it lets the event loop finish its turn."""
 MAX_YIELD_S: Final = 0.5
-"""How long a job yields to the event loop at most. The loop may be waiting for something that the job holds."""
+"""A job yields to the event loop for at most this long. The loop may be waiting for something that the job holds."""
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
 """Whether the job of this thread was cancelled. Reading a recording then raises `sqlite3.OperationalError`."""

@@ -13,7 +13,7 @@ from types import TracebackType
 from typing import Final
 
 MAX_ERRORS: Final = 20
-"""How many errors one traceback has at most, with their causes and the members of exception groups."""
+"""A traceback has at most this many errors, including their causes and the members of exception groups."""
 OUTER_FRAMES: Final = 10
 INNER_FRAMES: Final = 40
 """The middle of a longer traceback, for example of an endless recursion, is left out."""

@@ -48,7 +48,7 @@ CONTEXT_TYPES: Final = frozenset(
     {"leader_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
     | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
 )
-"""The events whose rows are made here."""
+"""The rows of these events are made here."""
 _SAME_TIME_NS: Final = 12 * NS
 """Reports of the same moment can be this far apart: two status periods, and a little more."""
 _TOGETHER_NS: Final = 2 * NS

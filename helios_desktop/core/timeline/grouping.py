@@ -19,9 +19,9 @@ from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
 
 REPEAT_NS: Final = 300 * NS
-"""The longest pause after which the same error still counts as a repeat."""
+"""After a longer pause, the same error no longer counts as a repeat."""
 _ELECTION_NS: Final = 30 * NS
-"""The longest pause between two changes of role in one election: several times the usual election timeouts."""
+"""Changes of role in one election are at most this far apart: several times the usual election timeouts."""
 _MAX_UNBUNDLED: Final = 100_000
 """This is enough for more than a day with an error every second. A shorter time range shows the rest."""
 LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})

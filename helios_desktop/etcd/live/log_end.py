@@ -16,9 +16,9 @@ from helios_desktop.etcd.logs.parse.redaction import scrubbed
 from helios_protocol.timestamps import NS
 
 LOG_END: Final = "end of the log"
-"""The source of the observation."""
+"""This is the source of the observation."""
 WITH_LOG: Final = frozenset({Cause.REFUSED, Cause.NO_RESPONSE, Cause.STATUS_TIMED_OUT, Cause.UNREACHABLE})
-"""The failures that the log can explain. With another failure, such as one of SSH, the member may run again by now."""
+"""The log can explain these failures. With another failure, such as one of SSH, the member may run again by now."""
 _NAME: Final = re.compile(r"Name:(\S+) ")
 _OLD_S: Final = 600
 """A supervisor starts a process again within this time. After that, its log may be in another place by now."""

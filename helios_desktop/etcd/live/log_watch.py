@@ -21,7 +21,7 @@ _STEADY_NS: Final = 60 * NS
 """After a member has responded for this long, the pauses are short again. So they grow during a crash loop, too."""
 _CLOCK_MARGIN_S: Final = 2
 LAST_WEEK: Final = LogRequest(7 * 86_400, 256_000)
-"""What is read of a member that has never responded."""
+"""This part of the log is read if a member has never responded."""
 
 _log = logging.getLogger(__name__)
 

@@ -27,9 +27,9 @@ from helios_protocol.messages import MAX_MEMBERS
 
 TRY_TIMEOUT_S: Final = 1.5
 RETRY_S: Final = 30.0
-"""How often the addresses of a member are tried while none of them leads to it."""
+"""The addresses of a member are tried this often while none of them leads to it."""
 _MAX_ADDRESSES: Final = 4
-"""Maximum number of addresses per member."""
+"""A member has at most this many addresses."""
 FOLLOWER_LIST_POLLS: Final = 4
 """If a follower seems to have applied only writes, its member list is read at every fourth status.
 

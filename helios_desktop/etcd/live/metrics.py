@@ -64,7 +64,7 @@ FIELDS: Final = {
     _MESSAGES.format("Watch", "Watch", "bidi_stream"): _Field("watch_responses", is_gauge=False, digits=2),
     _MESSAGES.format("Snapshot", "Maintenance", "server_stream"): _Field("backup_parts", is_gauge=False),
 }
-"""The fields by metric name. To read another metric, add a line here and a field in `Measurement`."""
+"""These are the fields by metric name. To read another metric, add a line here and a field in `Measurement`."""
 _HISTOGRAMS: Final = (
     _Histogram("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", 10, 128),
     _Histogram("backend commit", "etcd_disk_backend_commit_duration_seconds", 25, 256),

@@ -33,7 +33,7 @@ SCRIPT: Final = (
     ' case $file in *.gz) $limit gzip -cd "$file" | tail -c "$size";; *) $limit tail -c "$size" "$file";; esac;'
     ' done; } 2>/dev/null </dev/null | head -c "$6"'
 )
-"""Prints the time of the machine, and the end of each log after its name, the newest file first.
+"""The script prints the time of the machine, and the end of each log after its name, the newest file first.
 
 Each line of the journal needs its time and its program, because etcd 3.4 leaves both to the journal.
 """

@@ -26,7 +26,7 @@ MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
 _TOO_BIG: Final = Failure(Cause.MESSAGE_TOO_BIG, f"/metrics: more than {size_text(MAX_METRICS_BYTES)}")
 _MAX_PARTS: Final = 4_096
-"""The limit per response. Go's chunks have 2 kB or more, and each takes the same time, whatever its size."""
+"""This is the limit per response. Go's chunks have 2 kB or more, and each takes the same time, whatever its size."""
 _GZIP: Final = 16 + zlib.MAX_WBITS
 
 _log = logging.getLogger(__name__)

@@ -33,7 +33,7 @@ _SEVERITIES: Final = {
     **dict.fromkeys(("data_differs", "data_lost", "no_quorum_logged", "no_space", "split_brain"), Severity.CRITICAL),
     **dict.fromkeys(("leader_change", "membership_change"), Severity.NOTICE),
 }
-"""The severities by cause; all others are warnings."""
+"""These are the severities by cause; all others are warnings."""
 _encode: Final = msgspec.json.Encoder().encode
 
 

@@ -27,7 +27,7 @@ from helios_protocol.messages import MAX_MEMBERS
 from helios_protocol.timestamps import NS, EpochNs
 
 NAME: Final = "etcd logs"
-"""The name of the source. It is no scheme, so no address can have it."""
+"""This is the name of the source. It is no scheme, so no address can have it."""
 CAPABILITIES: Final = Capabilities(
     server="member",
     is_own_process=True,

@@ -9,11 +9,11 @@ from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, S
 from helios_protocol.timestamps import NS
 
 STANDS_NS: Final = 7 * NS // 2
-"""Our choice: two intervals between measurements, which can be a little short."""
+"""We chose two intervals between measurements, which can be a little short."""
 PROMPT_MS: Final = 1_000
-"""Our choice: a process that responds later may have been paused, which explains whatever it did not do."""
+"""We chose this because a process that responds later may have been paused, which explains whatever it did not do."""
 NEARLY_FULL: Final = 0.8
-"""A database is nearly full from this share of its quota. Our choice, to warn before etcd's mixin does at 95 %."""
+"""A database is nearly full from this share of its quota. We chose it to warn before etcd's mixin does at 95 %."""
 
 
 def measured_members(facts: Facts) -> Iterable[tuple[str, MemberReport]]:

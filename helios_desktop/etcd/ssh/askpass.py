@@ -30,7 +30,7 @@ printf '%s\n' "$answer"
 _USABLE_PARENT: Final = re.compile(r"/[\w/.+-]{1,55}", re.ASCII)
 """The path of a socket has about 100 bytes at most, and `ssh` expands `%`, `$` and `~` in it."""
 _FOR_TERMINALS: Final = re.compile(r" \((yes/no(/\[fingerprint])?|<no hostip for proxy command>)\)")
-"""Parts of the question about a host key that do not help the user: dialog and prompt offer their own choices."""
+"""These parts of the question about a host key do not help: dialog and prompt offer their own choices."""
 
 
 class SshQuestion(NamedTuple):

@@ -25,7 +25,7 @@ from helios_system.tasks import run_until_first_end, uninterrupted
 
 CONNECT_TIMEOUT_S: Final = 5
 LOGIN_TIMEOUT_S: Final = 30.0
-"""The time limit for each step of a login. The time for questions does not count."""
+"""This is the time limit for each step of a login. The time for questions does not count."""
 _STABLE_S: Final = 120.0
 _KEEP_SECRETS_S: Final = 10.0
 """A check goes through the machines one after the other."""

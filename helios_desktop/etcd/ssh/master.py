@@ -42,7 +42,7 @@ _MASTER_OPTIONS: Final = ("-oControlMaster=yes", "-oServerAliveInterval=2", "-oS
 _CHANNEL_OPTIONS: Final = ("-F", "/dev/null", "-oControlMaster=no", "-oProxyCommand=false")
 """Without the last option, `ssh` logs in again if the master is gone."""
 _FORWARDING: Final = "master session id"
-"""The only sign that a server has accepted `-W`."""
+"""This is the only sign that a server has accepted `-W`."""
 _GUARD: Final = 'read group; read end; [ "$group" ] && kill -TERM "-$group"; rm -rf -- "$0"'
 """The guard's input also ends if this program is killed."""
 SUDO_PROMPT: Final = "[helios-desktop needs the password]"

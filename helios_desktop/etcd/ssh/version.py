@@ -12,7 +12,7 @@ from helios_system.portable import IS_WINDOWS
 _SSH_TIMEOUT_S: Final = 20.0
 _OPENSSH: Final = re.compile(rb"OpenSSH_\D*(\d+)\.(\d+)")
 _MIN_OPENSSH: Final = (8, 4)
-"""The first version with SSH_ASKPASS_REQUIRE."""
+"""This is the first version with SSH_ASKPASS_REQUIRE."""
 
 
 def check_ssh() -> Verdict:

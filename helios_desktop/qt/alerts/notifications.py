@@ -22,7 +22,7 @@ from helios_system.tasks import Tasks
 _MAX_TEXT_LENGTH: Final = 400
 """The text is cut to this many characters, because parts of it can come from a server."""
 _SOUNDS: Final = {Health.CRITICAL: "dialog-error", Health.DEGRADED: "dialog-warning"}
-"""Names from the freedesktop sound naming specification."""
+"""These names come from the freedesktop sound naming specification."""
 
 
 class _Key(NamedTuple):

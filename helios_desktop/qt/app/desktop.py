@@ -45,7 +45,7 @@ from helios_desktop.qt.window.main_window import MainWindow, window_settings
 from helios_system.tasks import Tasks, uninterrupted
 
 SESSION_FILE: Final = "last_open.json"
-"""The session file, next to the folder of the journals."""
+"""The session file is next to the folder of the journals."""
 
 
 class StartError(Exception):

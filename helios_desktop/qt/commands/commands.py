@@ -32,7 +32,7 @@ MENUS: Final = {
     "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
     "&Help": (MenuSection.HELP,),
 }
-"""The sections of each menu, from top to bottom."""
+"""These are the sections of each menu, from top to bottom."""
 SUBMENUS: Final = {
     MenuSection.GRAPHS: "&Graphs",
     MenuSection.SUBSCRIPTIONS: "Su&bscriptions",
@@ -45,7 +45,7 @@ _MENU_ROLES: Final = {
     "settings.show": QAction.MenuRole.PreferencesRole,
     "program.quit": QAction.MenuRole.QuitRole,
 }
-"""The actions that macOS moves to the application menu. By default, Qt would guess them from their titles."""
+"""macOS moves these actions to the application menu. By default, Qt would guess them from their titles."""
 
 
 class Commands(QObject):

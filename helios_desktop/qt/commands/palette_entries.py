@@ -26,12 +26,12 @@ from helios_desktop.qt.wording.connection_text import gateways_text
 from helios_desktop.qt.wording.event_text import incident_symbol
 
 _MAX_LETTERS: Final = 100
-"""The maximum length of a query. The rest is ignored."""
+"""This is the maximum length of a query. The rest is ignored."""
 _MAX_INCIDENTS: Final = 50
 _NODE_SYNONYMS: Final = "peers members uptime snapshots"
 """A node is also found by these words for what its details show."""
 PALETTE: Final = "palette.open"
-"""The id of the action that opens the palette."""
+"""This is the id of the action that opens the palette."""
 
 
 class Match(NamedTuple):

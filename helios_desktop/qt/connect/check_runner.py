@@ -38,7 +38,7 @@ from helios_system.tasks import Tasks
 RunCheck = Callable[[ClusterCheck], Awaitable[None]]
 _INSET: Final = 16
 _INDENT: Final = 40
-"""The distance from the edge to the text after a symbol, in pixels."""
+"""This is the distance from the edge to the text after a symbol, in pixels."""
 _LONG_NAME: Final = "a-long-member-name"
 _SYMBOLS: Final[dict[Outcome | Role, str]] = {Outcome.OK: "check", Outcome.FAILED: "cross", Outcome.NOTE: "warning"}
 _SYMBOLS.update(ROLE_SYMBOLS.items())

@@ -34,7 +34,7 @@ _PHRASES: Final = {
     CheckStep.MEMBER_STATUS: ("Status received", "No status received"),
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
-"""The phrases for a step that passed, and that failed. Without a phrase, a step that passed is only in the details."""
+"""A step has a phrase for passing and one for failing. Without a phrase, a step that passed is only in the details."""
 _TITLES: Final[dict[Cause | Diagnosis, str]] = {
     Diagnosis.SSH_SESSION_LIMIT: "sshd allows too few sessions",
     Cause.INTERCEPTED: "A proxy or web server responded",
@@ -42,7 +42,7 @@ _TITLES: Final[dict[Cause | Diagnosis, str]] = {
     Cause.SUDO: "SSH works, but sudo failed",
     Cause.NO_ETCD: "No etcd found",
 }
-"""The titles of the failures whose own sentence is too long for a title."""
+"""These are the titles of the failures whose own sentence is too long for a title."""
 _TLS_PROBLEMS: Final = {
     Diagnosis.CLIENT_CERTIFICATE_EXPIRED: ("Client certificate expired", "cert_file"),
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: ("Client certificate required", "cert_file"),
@@ -60,7 +60,7 @@ _TLS_PROBLEMS: Final = {
     Diagnosis.NODE_CERTIFICATE_UNUSABLE: ("Client certificate refused", "address"),
     Diagnosis.NODE_DISTRUSTS_SERVER: ("Server certificate not trusted", "address"),
 }
-"""The title, and the row of the form that can fix the problem; "" for the usual ones."""
+"""Each problem has a title, and the row of the form that can fix it; "" stands for the usual ones."""
 _OTHER_KIND: Final = "If it is not Helios, choose its kind above."
 _ADVICE: Final = {
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key.",

@@ -18,7 +18,7 @@ FIELD_PX: Final = 320
 _MIN_LINES: Final = 3
 _MAX_LINES: Final = 5
 _FRAME_PX: Final = 2 * (1 + 5) + 4
-"""The height that the style sheet's border and padding add to a field."""
+"""This is the height that the style sheet's border and padding add to a field."""
 _ENTER: Final = frozenset({Qt.Key.Key_Return, Qt.Key.Key_Enter})
 
 

@@ -69,7 +69,7 @@ _MAX_NODE_LANES: Final = 7
 _REDRAW_NS: Final = 900_000_000
 """Values come once per second, so drawing more often would only cost time."""
 _CALM_REDRAW_NS: Final = 4_900_000_000
-"""The time between two statuses of a node."""
+"""This is the time between two statuses of a node."""
 _CALM_STEPS: Final = 60
 """While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
 

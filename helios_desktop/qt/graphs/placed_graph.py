@@ -21,14 +21,14 @@ from helios_protocol.timestamps import EpochNs
 
 AXIS_PX: Final = 20
 GAP_PX: Final = 12
-"""The distance between two plots."""
+"""This is the distance between two plots."""
 NAME_GAP_PX: Final = 10
 MIN_GRAPH_PX: Final = 60
 FIRST_GRAPH_PX: Final = 180
 OTHER_GRAPH_PX: Final = 36
 """A further graph is only shown if the first, usually the latency, keeps its height, and this much is left."""
 TITLE_PX: Final = 22
-"""The height of the line above each plot."""
+"""This is the height of the line above each plot."""
 MIN_BAND_PX: Final = 3.0
 """Even the shortest outage or gap is drawn this wide."""
 _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}

@@ -30,7 +30,7 @@ from helios_desktop.core.graphs.periods import series_keys
 MAX_THRESHOLD: Final = 1e12
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG)
-"""The graphs that are shown beside the latency, if the user selected none."""
+"""These graphs are shown beside the latency if the user selected none."""
 _EARLIER_LATENCIES: Final = ("median_latency", "other_rpcs", "rpc:", "latency:")
 """Earlier versions stored a key per kind of RPC and statistic."""
 

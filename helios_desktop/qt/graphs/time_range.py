@@ -39,7 +39,7 @@ _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
 _GROWTH_S: Final = 300
 """The range of `EVERYTHING` grows in these steps."""
 _MARGIN_PX: Final = 4
-"""The room before the first data, which the edge of the graph would otherwise hide."""
+"""This is the room before the first data, which the edge of the graph would otherwise hide."""
 _SETTING: Final = "range"
 
 

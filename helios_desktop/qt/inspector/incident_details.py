@@ -42,7 +42,7 @@ from helios_system.tasks import LatestTask, Tasks
 MAX_REASONS: Final = 16
 """The most severe reasons come first, so a large cluster loses only the least important ones."""
 _SHARES: Final = (0.5, 0.75, 0.9, 0.25)
-"""Where in a past incident to look for links that failed. Near its ends, the reports may not show them."""
+"""Failed links are searched at these points of a past incident. Near its ends, the reports may not show them."""
 
 
 class IncidentDetails(DetailsPage):

@@ -60,7 +60,7 @@ from helios_system.tasks import LatestTask, Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
-"""How long the test waits for different types of messages, after the first status."""
+"""After the first status, the test waits this long for different types of messages."""
 _MAX_METRICS: Final = 128
 """A longer text takes too long to lay out each second."""
 

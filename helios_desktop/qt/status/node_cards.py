@@ -32,7 +32,7 @@ from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitti
 LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
 """If room is short, values leave all cards in this order. A click on a card shows them all."""
 _FRAME_PX: Final = 2 * PAD + GAP
-"""The width that a card needs beside its texts."""
+"""A card needs this width beside its texts."""
 _MAX_VALUES: Final = 6
 _MAX_FULL_ROWS: Final = 2
 """With more rows of cards, each has only its title."""

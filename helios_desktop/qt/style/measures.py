@@ -6,9 +6,9 @@ from typing import Final, NamedTuple
 from PySide6.QtGui import QFontDatabase, QFontInfo
 
 MARGIN: Final = 24
-"""The distance from the edge of the window to its text."""
+"""This is the distance from the edge of the window to its text."""
 OUTDENT: Final = 16
-"""How far the backgrounds of cards and rows extend into the margin."""
+"""The backgrounds of cards and rows extend this far into the margin."""
 WIDE_PX: Final = 2_560
 """From this width on, the timeline is beside the graphs."""
 

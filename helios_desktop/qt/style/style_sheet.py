@@ -11,18 +11,18 @@ from PySide6.QtGui import QColor
 from helios_desktop.qt.style.measures import scaled
 
 SPACE: Final = 4
-"""The unit of all distances, in device-independent pixels."""
+"""This is the unit of all distances, in device-independent pixels."""
 GAP: Final = 2 * SPACE
 PAD: Final = 3 * SPACE
 RADIUS: Final = 6
 
 SMALL: Final = 11
-"""The font size of axes and badges, in pixels."""
+"""This is the font size of axes and badges, in pixels."""
 BODY: Final = 13
 TITLE: Final = 17
-"""The font size of node names, current values and dialog titles."""
+"""This is the font size of node names, current values and dialog titles."""
 MONO: Final = 12
-"""The size of the monospaced font. It is smaller than `BODY`, because that font looks larger."""
+"""This is the size of the monospaced font. It is smaller than `BODY`, because that font looks larger."""
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }

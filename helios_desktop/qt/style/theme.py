@@ -33,11 +33,11 @@ BADGES: Final = {
     "violet": "#5b4bb7",
     "grey": "#4a5a6e",
 }
-"""Backgrounds of labels such as PROD that the user can choose. They differ from the colours of states."""
+"""The user can choose these backgrounds for labels such as PROD. They differ from the colours of states."""
 TILE: Final = QColor("#16202c")
-"""The background of the program's icon. It contrasts with a light panel, and with the colours of the dark theme."""
+"""The background of the program's icon contrasts with a light panel, and with the colours of the dark theme."""
 _EQUAL_CONTRAST: Final = 0.179
-"""The luminance on which black and white have the same contrast, by the formula of WCAG."""
+"""This is the luminance on which black and white have the same contrast, by the formula of WCAG."""
 
 _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.ttf", "JetBrainsMono-Regular.ttf")
 """These are TrueType files, because Qt draws OpenType outlines much bolder on a dark background."""

@@ -35,7 +35,7 @@ from helios_system.tasks import LatestTask, Tasks
 MAX_COPIED: Final = 2_000
 _PREVIEW_ROWS: Final = 6
 _COLUMNS: Final = ("time", "node", "summary")
-"""The columns of a table that the preview shows."""
+"""The preview shows these columns of a table."""
 _MAX_FILTER_LENGTH: Final = 30
 _KIND_NAMES: Final = {RowKind.PERIODIC: "periodic messages", RowKind.OTHER: "other rows"}
 _FOLDER: Final = "export/folder"

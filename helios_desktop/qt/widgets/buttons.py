@@ -11,7 +11,7 @@ from helios_desktop.qt.style.icons import ICON_PX, line_icon
 from helios_desktop.qt.style.measures import scaled
 
 PADDING: Final = 8
-"""The distance from the edge of a `ToolButton` to its text, in pixels."""
+"""This is the distance from the edge of a `ToolButton` to its text, in pixels."""
 _LEAST_CHARACTERS: Final = 14
 
 

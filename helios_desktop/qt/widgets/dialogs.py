@@ -36,13 +36,13 @@ from helios_desktop.qt.widgets.labels import make_label, make_rule
 NARROW: Final = 560
 MEDIUM: Final = 720
 WIDE: Final = 880
-"""The widths of dialogs, in pixels at the usual font size."""
+"""These are the widths of dialogs, in pixels at the usual font size."""
 PADDING: Final = 24
 GUTTER: Final = 112
-"""The width of the labels before fields."""
+"""This is the width of the labels before fields."""
 _FIELD: Final = 30
 _FRAME: Final = QSize(16, 48)
-"""Room for the borders and the title bar, whose size is unknown until the window is shown."""
+"""This leaves room for the borders and the title bar, whose size is unknown until the window is shown."""
 _MEASURED_ROWS: Final = 100
 Index = QModelIndex | QPersistentModelIndex
 """The index in calls from Qt to a model."""

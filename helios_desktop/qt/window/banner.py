@@ -42,7 +42,7 @@ from helios_protocol.names import sorted_names
 
 _MAX_REMARKS_LENGTH: Final = 400
 _CONFIRMATION_MS: Final = 20_000
-"""How long a confirmation is shown. It does not stay, because it would hide a problem."""
+"""A confirmation is shown for this long. It does not stay, because it would hide a problem."""
 
 
 class Banner(QFrame):

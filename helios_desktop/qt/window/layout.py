@@ -19,7 +19,7 @@ MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
 AXIS: Final = 24
-"""The height of the time axis, with the space between lanes and graphs."""
+"""This is the height of the time axis, with the space between lanes and graphs."""
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560

@@ -46,7 +46,7 @@ from helios_system.tasks import Tasks
 
 _MIN_PANE_PX: Final = 90
 _SPLIT: Final = "splitter"
-"""The group of settings with the graphs' share of the splitter, by its orientation."""
+"""This is the group of settings with the graphs' share of the splitter, by its orientation."""
 
 
 def _splitter() -> QSplitter:

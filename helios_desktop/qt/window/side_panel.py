@@ -19,9 +19,9 @@ from helios_desktop.qt.window.demo_panel import DemoPanel
 Page = DetailsPage | DemoPanel
 MIN_PX: Final = 296
 _MAX_SHARE: Final = 0.6
-"""The panel's maximum width, as a share of the width of the window."""
+"""This is the panel's maximum width, as a share of the width of the window."""
 _BESIDE_PX: Final = 560
-"""The minimum width of the content beside the panel. In a window without room for both, the panel takes its place."""
+"""The content beside the panel needs this width. In a window without room for both, the panel takes its place."""
 _SETTING: Final = "inspector/width"
 
 

@@ -20,7 +20,7 @@ from helios_desktop.service.config.schema import Config, KeyPath
 
 PREFIX: Final = "HELIOS_GATEWAY_"
 _KUBERNETES_VARIABLE: Final = re.compile(r"(PORT(_\d.*)?|SERVICE_.*)\Z")
-"""Variables that Kubernetes sets in each container if there is a service called "helios-gateway"."""
+"""Kubernetes sets these variables in each container if there is a service called "helios-gateway"."""
 
 
 class ConfigError(Exception):

@@ -7,7 +7,7 @@ from typing import Final
 from helios_desktop.core.system.lookups import isolate_lookups
 
 MAX_THREADS: Final = 64
-"""The threads for files. asyncio's default is 6 on two cores, which a few long requests for history would occupy."""
+"""These threads work on files. A few long requests for history would occupy asyncio's default, 6 on two cores."""
 
 
 def isolate_blocking_calls(loop: asyncio.AbstractEventLoop) -> None:

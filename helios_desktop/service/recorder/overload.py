@@ -13,12 +13,12 @@ from helios_desktop.core.sources.pace import CALM_LEVELS, MAX_LEVEL, Throttle
 _PERIOD_S: Final = 0.13
 """The period is no divisor of a second, so that the samples do not always meet the same polls."""
 _SAMPLES: Final = 20
-"""The number of samples per decision. Most of them must be late, so a single pause does not count."""
+"""This is the number of samples per decision. Most of them must be late, so a single pause does not count."""
 _LATE_S: Final = 0.05
 """A response waits for the loop several times, so it is then late enough for its member to seem slow."""
 _VERY_LATE_S: Final = 0.5
 _STEP: Final = 0.25
-"""Changes the number of polls by about a sixth."""
+"""One step changes the number of polls by about a sixth."""
 _ROOM: Final = 0.7
 """Below this share of a core, two more steps fit. That many are taken before the first has its effect."""
 _STEP_DOWN_S: Final = 5.0

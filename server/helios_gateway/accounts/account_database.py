@@ -28,11 +28,11 @@ from helios_system.portable import IS_WINDOWS, sqlite_uri
 from helios_system.root import check_opened, give_to_owner_of, is_trusted, resolve_output
 
 _APPLICATION_ID: Final = 0x48_4C_41_43
-"""Distinguishes the file from other SQLite files."""
+"""This distinguishes the file from other SQLite files."""
 _VERSION: Final = 1
 _BUSY_S: Final = 5.0
 _PERMISSION_ERRORS: Final = frozenset({sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY})
-"""SQLite's errors if the file or its folder belongs to another user."""
+"""SQLite reports these errors if the file or its folder belongs to another user."""
 _SCHEMA: Final = """
 CREATE TABLE account (
     username    TEXT PRIMARY KEY,

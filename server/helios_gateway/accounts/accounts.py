@@ -125,7 +125,7 @@ class LoginFailure(enum.Enum):
     """Why a login failed. Clients can only distinguish BUSY from the others."""
 
     WRONG = enum.auto()
-    """Unknown user or wrong password."""
+    """The user is unknown, or the password is wrong."""
     DISABLED = enum.auto()
     BUSY = enum.auto()
     """The accounts cannot be read at the moment."""

@@ -25,13 +25,13 @@ from helios_protocol.endpoints import LoginAnswer
 from helios_system.setting_info import PositiveInt, setting_info
 
 MAX_CLOCK_SKEW_S: Final = 5.0
-"""How far the clock can be set back after a token was issued. Its expiry is not extended."""
+"""The clock can be set back this far after a token was issued. Its expiry is not extended."""
 MAX_SESSIONS: Final = 10_000
 _ALGORITHM: Final = "HS256"
 _NAME: Final = "helios-gateway"
 _MAX_TOKEN_LENGTH: Final = 2048
 _KEEP_EXPIRED_S: Final = 60.0
-"""How long expired sessions are remembered, so that open sockets can report that the token has expired."""
+"""Expired sessions are remembered for this long, so that open sockets can report that the token has expired."""
 _log = logging.getLogger(__name__)
 RevocationListener = Callable[[Collection[str]], None]
 """Called with the `sid`s of revoked sessions."""
@@ -104,7 +104,7 @@ class SessionState(enum.Enum):
     ALIVE = enum.auto()
     EXPIRED = enum.auto()
     REVOKED = enum.auto()
-    """Revoked or unknown."""
+    """The token is revoked or unknown."""
 
 
 @dataclass(frozen=True, slots=True)

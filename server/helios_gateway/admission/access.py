@@ -16,7 +16,7 @@ from helios_gateway.admission.rejection_log import RejectionLog
 
 _METHODS: Final = "GET, POST, OPTIONS"
 _ORIGIN: Final = re.compile(r"null|https?://[a-z0-9.:\[\]-]{1,100}")
-"""What a browser sends. Anything else is not logged."""
+"""This matches what a browser sends. Anything else is not logged."""
 _BEARER: Final = "Bearer "
 _PROXY_HEADER_PREFIX: Final = "x-forwarded"
 _PROXY_HEADERS: Final = frozenset(
@@ -46,7 +46,7 @@ _PROXY_HEADERS: Final = frozenset(
         "x-remote-ip",
     }
 )
-"""Headers that proxies add, in addition to those that begin with `_PROXY_HEADER_PREFIX`. Clients do not send them."""
+"""Proxies add these headers, and those that begin with `_PROXY_HEADER_PREFIX`. Clients do not send them."""
 
 
 def header_token(request: web.Request) -> str:

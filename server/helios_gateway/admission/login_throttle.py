@@ -18,7 +18,7 @@ from helios_gateway.admission.rejection_log import RejectionLog
 from helios_protocol.endpoints import LoginAnswer
 
 _MAX_CONCURRENT_LOGINS: Final = 2
-"""The number of hashing threads, so that each queued attempt is checked against the results of earlier ones."""
+"""This equals the number of hashing threads, so that a queued attempt is checked against earlier results."""
 _MAX_GUESSING_ADDRESSES: Final = 20
 """After this many new addresses have used up their free attempts for one user, all new addresses must wait."""
 _SUSPECT_S: Final = 86_400.0

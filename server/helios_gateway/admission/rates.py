@@ -11,7 +11,7 @@ from typing import Final, Generic, TypeVar
 
 K = TypeVar("K", bound=Hashable)
 _ROUNDING_ERROR: Final = 1e-3
-"""Larger than the rounding error of a time in seconds since 1970. Errors do not accumulate."""
+"""This is larger than the rounding error of a time in seconds since 1970. Errors do not accumulate."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,7 +14,7 @@ from helios_gateway.http.asyncapi import (
 from helios_gateway.http.openapi import ASYNCAPI_PATH, OPENAPI_PATH, openapi_document
 
 VERSION: Final = "1.0.0"
-"""Version of the API, not of the program. A new major version requires changes in clients."""
+"""This is the version of the API, not of the program. A new major version requires changes in clients."""
 
 
 def add_document_routes(router: web.UrlDispatcher, *, is_simulated: bool) -> None:

@@ -19,7 +19,7 @@ HEALTH_PATH: Final = "/healthz"
 READY_PATH: Final = "/readyz"
 METRICS_PATH: Final = "/metrics"
 PROBE_PATHS: Final = frozenset({HEALTH_PATH, READY_PATH})
-"""Allowed under any host name, because a probe may use any. Only those who can watch get names and reasons."""
+"""These accept any host name, because a probe may use any. Only those who can watch get names and reasons."""
 STALL_TIMEOUT_S: Final = 2.0
 """If the cluster's time has not advanced for this long, the gateway is not healthy."""
 

@@ -302,7 +302,7 @@ OPERATIONS: Final = (
     Operation((OPENAPI_PATH,), "get", "This document", dict[str, Any], security=()),
     Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", dict[str, Any], security=()),
 )
-"""The operations, in the order in which a client needs them."""
+"""The operations are in the order in which a client needs them."""
 
 
 def _fault_operation() -> Operation:

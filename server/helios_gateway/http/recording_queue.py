@@ -16,7 +16,7 @@ WAIT_S: Final = 45.0
 TURN_S: Final = 10.0
 """If a part takes longer, the next one is created meanwhile."""
 _MAX_PER_CLUSTER: Final = 2
-"""How many parts of one cluster can be created at once. If its disk hangs, each of them blocks a thread."""
+"""This many parts of one cluster can be created at once. If its disk hangs, each of them blocks a thread."""
 
 
 class QueueFullError(Exception):

@@ -45,7 +45,7 @@ _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
 _SEND_S: Final = 600.0
 _STALLED_S: Final = 30.0
-"""The time limits for creating a part of a recording, for sending it, and for sending one chunk of it."""
+"""These are the time limits for creating a part of a recording, for sending it, and for sending one chunk of it."""
 
 
 class RevokeRequest(msgspec.Struct, frozen=True, gc=False, forbid_unknown_fields=True):

@@ -11,7 +11,7 @@ from typing import Any, Final
 from helios_system.timeouts import wait_at_most
 
 TIME_LIMIT_S: Final = 2.0
-"""Leaves room for a request with a timeout of 1 s, and is well below the period of the status."""
+"""This leaves room for a request with a timeout of 1 s, and is well below the period of the status."""
 
 
 class LimitedCalls:

@@ -11,9 +11,9 @@ from helios_protocol.timestamps import NS, EpochNs
 
 BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
 MAX_GAP_NS: Final = 30 * NS
-"""A cluster with longer gaps between writes is idle in the gaps. Our choice of a round number."""
+"""A cluster with longer gaps between writes is idle in the gaps. We chose a round number."""
 PAUSE_NS: Final = 9 * NS // 2
-"""No busy cluster pauses for this long. Our choice: one period of a gateway, whose status can come a little early."""
+"""No busy cluster pauses for this long. We chose one period of a gateway, whose status can come a little early."""
 
 
 def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:

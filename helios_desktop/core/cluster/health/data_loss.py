@@ -14,7 +14,7 @@ from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
-"""How long a loss is reported. Our choice: nothing can show that the loss is over."""
+"""A loss is reported for this long. We chose it because nothing can show that the loss is over."""
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:

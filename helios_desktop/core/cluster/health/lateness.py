@@ -12,7 +12,7 @@ _LATE_NS: Final = NS + NS // 8
 _ASLEEP_NS: Final = 3 * NS
 """A status of etcd can arrive and expire between two ticks that are this far apart."""
 _NAP_NS: Final = 30 * NS
-"""What was found before a longer sleep is no news. Our choice: three times the delay of timers under App Nap."""
+"""What was found before a longer sleep is no news. We chose three times the delay of timers under App Nap."""
 
 
 def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:

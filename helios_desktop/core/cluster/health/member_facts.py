@@ -20,9 +20,12 @@ from helios_desktop.core.model.report import MemberReport, MemberStatus, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
-"""Peers report their contact with a member within this time. Our choice: counting etcd's links takes 6 to 8 s."""
+"""Peers report their contact with a member within this time.
+
+We chose it because counting etcd's links takes 6 to 8 s.
+"""
 _CONTACT_AGE_NS: Final = 2 * NS
-"""A contact can be this old when it is reported. Our choice: the period in which metrics are read."""
+"""A contact can be this old when it is reported. We chose the period in which metrics are read."""
 _REPLACED_WITHIN: Final = 3
 """After so many overdue statuses of a leader, its successor is known. A later election has another cause."""
 _NO_REPORT: Final = MemberReport()

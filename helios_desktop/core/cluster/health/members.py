@@ -16,7 +16,7 @@ from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS
-"""How long a change is kept, and a member dropped without a quorum is shown. Our choice: time to notice both."""
+"""A change, or a member dropped without a quorum, is kept this long. We chose it to leave time to notice both."""
 _MAX_CHANGES: Final = 200  # our choice, to limit the size of the state
 _CHANGES: Final = ("added", "removed")
 

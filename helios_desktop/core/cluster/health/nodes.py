@@ -13,9 +13,9 @@ from helios_desktop.core.model.report import MemberReport
 from helios_protocol.messages import Stats
 
 SAME_PERIOD_NS: Final = 500_000_000
-"""Statuses that arrive this close together describe the same moment. Our choice: half a polling period."""
+"""Statuses that arrive this close together describe the same moment. We chose half a polling period."""
 _UPTIME_DUE_NS: Final = 20_000_000_000
-"""Our choice of two periods: a gateway sends the uptime every 10 s, and a new connection starts over."""
+"""We allow two periods: a gateway sends the uptime every 10 s, and a new connection starts over."""
 
 
 def collect_nodes(

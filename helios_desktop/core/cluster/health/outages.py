@@ -39,9 +39,12 @@ from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
-"""With so many writes in `MAX_GAP_NS`, their end means something. Our choice: an idle cluster has one or two."""
+"""With so many writes in `MAX_GAP_NS`, their end means something.
+
+We chose it because an idle cluster has one or two.
+"""
 _MAX_UNSEEN_NS: Final = 60 * NS
-"""If the writes before and after an election are further apart, they do not measure it. Our choice."""
+"""We assume that the writes before and after an election do not measure it if they are further apart."""
 
 
 class _Facts:

@@ -19,7 +19,7 @@ from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import MemberStatus, ProvedCondition, Role
 
 _MAX_OVERLAPPING: Final = 100
-"""Our choice, with a wide margin: an alarm can refuse writes for the time of many elections."""
+"""We chose a wide margin, because an alarm can refuse writes for the time of many elections."""
 
 
 def assess_from_logs(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:

@@ -10,11 +10,14 @@ from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_protocol.timestamps import EpochNs
 
 HIGH_LAG: Final = 1_000
-"""A lag of fewer entries is not worth mentioning. Our choice of a round number."""
+"""A lag of fewer entries is not worth mentioning. We chose a round number."""
 IN_FLIGHT_LAG: Final = 10
-"""A member that is only this many entries behind has caught up. Our choice: a few entries are always in flight."""
+"""A member that is only this many entries behind has caught up.
+
+We chose it because a few entries are always in flight.
+"""
 SLOW_MS: Final = 100.0
-"""The heartbeat period of a Helios cluster. A round trip that takes longer delays the next heartbeat."""
+"""A Helios leader sends a heartbeat this often. A round trip that takes longer delays the next heartbeat."""
 
 
 class Link(Struct, frozen=True, gc=False):

@@ -19,7 +19,7 @@ from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS, EpochNs
 
 STARTUP_NS: Final = 15 * NS
-"""A new process opens its data and takes part in an election within this time. Our choice."""
+"""We assume that a new process opens its data and takes part in an election within this time."""
 _RECONNECT_NS: Final = STARTUP_NS + 30 * NS  # the monitor waits at most 30 s between attempts
 
 

@@ -12,11 +12,11 @@ from helios_desktop.core.model.report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500
-"""The maximum number of spans that are kept per node. Our choice, to limit the size of the state."""
+"""We keep at most this many spans per node, to limit the size of the state."""
 MAX_REMOVED: Final = 32
-"""How many of the most recently removed nodes keep their role history. Our choice, to limit the state's size."""
+"""We keep the role history of only this many recently removed nodes, to limit the size of the state."""
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
-"""Our choice: if a member was unknown for longer, it may have worked meanwhile without the monitor seeing it."""
+"""We assume that a member that was unknown for longer may have worked meanwhile, unseen by the monitor."""
 
 Spans = tuple[RoleSpan, ...]
 

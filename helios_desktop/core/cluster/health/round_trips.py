@@ -15,20 +15,20 @@ from helios_desktop.core.model.report import RequestCounts
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
-"""The same limit as for a slow log sync, which a round trip includes.
+"""The limit is the same as for a slow log sync, which a round trip includes.
 
 Healthy Go nodes on a busy machine often exceeded 100 ms.
 """
 _TIMES_FASTEST: Final = 4  # our choice: relative to the link's best time, so that distance alone is not slow
 _ALWAYS_SLOW_MS: Final = 350.0
-"""Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
+"""A shorter round trip can be normal between continents, so we count it only if the link was much faster."""
 LASTS_NS: Final = 5 * NS // 2
-"""How long round trips must be slow, or requests must work again, to count. Our choice, to ignore single spikes."""
+"""Round trips must be slow, or requests must work again, for this long. We chose it to ignore single spikes."""
 _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
 _MAX_DELAY_NS: Final = 10 * NS  # our choice: the time with a heartbeat of 200 ms, and no writes
 _MIN_LOSSY: Final = 4
-"""Our choice: in a short cut, only the intervals at the two ends have both successful and failed requests."""
+"""We chose this because in a short cut, only the intervals at the two ends have both successful and failed requests."""
 
 
 class Interval(NamedTuple):

@@ -13,13 +13,13 @@ from helios_protocol.timestamps import NS
 
 JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
 BLOCKED_NS: Final = 2 * NS
-"""A member without a leader or without progress for this long is blocked. Our choice, fitted to runs with faults."""
+"""A member without a leader or without progress for this long is blocked. We fitted it to runs with faults."""
 STOPPED_NS: Final = 3 * NS  # our choice, fitted to runs with faults on etcd 3.5 and 3.6
 WARM_UP_NS: Final = 6 * NS
-"""Within this time, a member that has metrics has reported them twice. Our choice: three periods of 2 s."""
+"""Within this time, a member that has metrics has reported them twice. We chose three periods of 2 s."""
 REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTimeout`), plus a margin
 MIN_BACKLOG: Final = 5
-"""Fewer entries are only in flight. Our choice, fitted to runs with faults."""
+"""Fewer entries are only in flight. We fitted it to runs with faults."""
 MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
 _IN_FLIGHT_S: Final = 0.1  # our choice: several times what a write takes on cloud disks
 _SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds

@@ -16,7 +16,7 @@ from helios_protocol.timestamps import NS
 
 _MAX_WITHDRAWN: Final = 100
 _RETURN_NS: Final = 12 * NS
-"""A node that is back can commit before the monitor has found it. Our choice: two attempts to connect, 5 s apart."""
+"""A node that is back can commit before the monitor has found it. We chose two attempts to connect, 5 s apart."""
 
 
 def withdraw_guesses(

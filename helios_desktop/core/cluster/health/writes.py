@@ -31,7 +31,7 @@ from helios_protocol.timestamps import NS
 
 _MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
 _SUSPICIOUS_NS: Final = 600 * NS
-"""For this long after regular writes end, "idle" needs proof that nothing waits. Our choice of a round number."""
+"""For this long after regular writes end, "idle" needs proof that nothing waits. We chose a round number."""
 KEPT_RISES: Final = 9  # our choice: enough to estimate the usual gap between writes
 _MOSTLY: Final = 0.5  # our choice: a link is late if at least half of the requests fail
 _UNKNOWN: Final = "It is unknown whether writes work."

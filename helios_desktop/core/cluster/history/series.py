@@ -16,7 +16,7 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
 CAPACITY: Final = 14_400
-"""Samples that are kept per series: four hours at one per second."""
+"""A series keeps this many samples: four hours at one per second."""
 _FIRST_CAPACITY: Final = 256
 ROUND_TRIP_VALID_S: Final = 45.0
 """etcd publishes the round trip to a peer only every 30 s."""
@@ -57,7 +57,7 @@ SeriesKind = Literal[
 """Only the checkpoints of earlier versions have "held" and "messages"."""
 ALL_RPCS: Final = "all RPCs"
 RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
-"""What the guide's `latency` message has for each kind of RPC. It does not say which period they cover."""
+"""The guide's `latency` message has these for each kind of RPC. It does not say which period they cover."""
 TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "rpc": Topic.LATENCY,
     "rpc_range": Topic.LATENCY,
@@ -67,7 +67,7 @@ TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "term": Topic.STATUS,
     **dict.fromkeys(METRIC_KINDS, Topic.CUSTOM_METRICS),
 }
-"""The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
+"""Each kind of series needs this subscription. While it is turned off, the series gets no samples."""
 
 
 class SeriesKey(Struct, frozen=True, order=True):

@@ -24,9 +24,9 @@ from helios_protocol.messages import MAX_TEXT
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_SERIES: Final = 2_000
-"""The maximum number of series per cluster, because a server can invent a new peer with each message."""
+"""A cluster has at most this many series, because a server can invent a new peer with each message."""
 MAX_BYTES: Final = 64 * 1024 * 1024
-"""The limit for a cluster's samples. With many series, each keeps fewer, but all since the last checkpoint."""
+"""This limits a cluster's samples. With many series, each keeps fewer, but all since the last checkpoint."""
 _MAX_CHECKED_GAPS: Final = 64
 _FROM_THE_LEADER: Final = ("rpc", "peer")
 

@@ -7,7 +7,7 @@ import numpy as np
 from helios_desktop.core.cluster.history.series import Array, Sampled
 
 TREND_S: Final = 30.0
-"""The period that the trend of a lag is computed from: six status messages."""
+"""The trend of a lag is computed from this period, which has six status messages."""
 _MIN_TREND_SAMPLES: Final = 3
 _MIN_GAP_S: Final = 5.0
 _STEPS: Final = 10_000

@@ -14,9 +14,12 @@ from helios_desktop.core.model.incident import Ending, Span
 from helios_protocol.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
-"""The `Span.node` of what blames no member."""
+"""A span has this `node` if it blames no member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""At most this much time between two ticks counts as observed. Our choice: two late ticks suffice for an alert."""
+"""At most this much time between two ticks counts as observed.
+
+We chose it because two late ticks suffice for an alert.
+"""
 _UNSEEN_NS: Final = 15 * NS
 """After three of a gateway's status periods without a view of the trouble, the time of its end is unknown."""
 _FOUND_NS: Final = 4 * NS

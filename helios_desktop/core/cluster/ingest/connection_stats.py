@@ -36,7 +36,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 _MAX_QUOTE_LENGTH: Final = 10_000
-"""How many characters are kept of a message that was not understood."""
+"""This many characters are kept of a message that was not understood."""
 
 Gaps = tuple[Gap, ...]
 

@@ -16,7 +16,10 @@ from helios_protocol.timestamps import EpochNs
 _PROOFS: Final = 3
 """This many consecutive pairs of messages must fit before the statistics count as totals."""
 _REFUTED: Final = -720
-"""The `fits` after a pair that does not fit. A sliding window often fits for a while, but not for an hour."""
+"""`fits` has this value after a pair that does not fit.
+
+A sliding window often fits for a while, but not for an hour.
+"""
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1
 

@@ -17,7 +17,7 @@ from helios_protocol.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 MAX_ALARMS: Final = 2 * MAX_MEMBERS
 """Each member can raise both kinds of alarm."""
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
-"""The limit for the custom metrics of one server, which add up over its messages."""
+"""This is the limit for the custom metrics of one server, which add up over its messages."""
 
 T = TypeVar("T")
 

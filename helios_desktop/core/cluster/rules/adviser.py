@@ -74,7 +74,7 @@ class Adviser:
 
 
 ADVISERS: Final[dict[str, Adviser]] = {}
-"""The advisers of the plugins, by the name of a source."""
+"""These are the advisers of the plugins, by the name of a source."""
 
 
 def adviser_of(observers: Iterable[ObserverState]) -> Adviser:

@@ -11,11 +11,11 @@ from helios_desktop.core.cluster.rules.adviser import ADVISERS
 from helios_desktop.core.cluster.rules.rule import Graph, Rule
 
 MODULES: Final[dict[str, ModuleType]] = {}
-"""The file of each rule, by the name of the rule. Its docstring says when the rule fires."""
+"""This maps the name of each rule to its file. Its docstring says when the rule fires."""
 RULES: Final[dict[str, Rule]] = {}
-"""The rules by name, in the order of their ranks, and then of their folders and files."""
+"""These are the rules by name, in the order of their ranks, and then of their folders and files."""
 GRAPHS: Final[dict[str, Graph]] = {}
-"""The graphs that rules declare, by key, in the same order."""
+"""These are the graphs that rules declare, by key, in the same order."""
 
 
 def add_rules(package: ModuleType) -> None:

@@ -16,9 +16,9 @@ from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 
 JUST_NOW_NS: Final = 3 * NS
-"""For this long, a restart is a finding. Our choice: a few polling periods."""
+"""For this long, a restart is a finding. We chose a few polling periods."""
 SETTLED_NS: Final = 7 * NS
-"""After this time, a missing report is not merely late. Our choice: several polling periods."""
+"""After this time, a missing report is not merely late. We chose several polling periods."""
 
 
 def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:

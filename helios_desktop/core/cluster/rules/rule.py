@@ -24,11 +24,11 @@ from helios_desktop.core.model.sentences import capitalized, members_text
 from helios_protocol.names import sorted_names
 
 HEALTH: Final = "health"
-"""The topic of all incidents that are not about a standing condition."""
+"""This is the topic of all incidents that are not about a standing condition."""
 SILENCE: Final = frozenset({"unreachable", "silent", "not_responding"})
 DELAYS: Final = frozenset({"not_responding", "slow_replication", "slow_requests", "failed_requests"})
 STALLS: Final = DELAYS | {"not_applying"}
-"""For `Rule.explains`: what a member looks like if it is lost, if its messages are late, and if it is slow itself.
+"""For `Rule.explains`, these say what a member looks like if it is lost, its messages are late, or it is slow.
 
 Here and wherever else a rule is named, it may be that of a plugin. If that is absent, the name matches nothing.
 """

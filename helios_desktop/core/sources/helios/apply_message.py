@@ -35,13 +35,16 @@ from helios_protocol.messages import (
 from helios_protocol.timestamps import NS, EpochNs
 
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
-"""Roles that send RPCs to their peers, so that what they report about them is new (wire.md §3.1)."""
+"""These roles send RPCs to their peers, so what they report about them is new (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
-"""How long latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
+"""For this long, latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
 _MAX_ROLE: Final = 40  # characters, so that it fits on a card
 _LATE_MS: Final = 250.0  # no shorter round trip counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
-"""Errors after a longer silence are timeouts, not refusals. Our choice: on the Go server, they take two minutes."""
+"""Errors after a longer silence are timeouts, not refusals.
+
+We chose it because on the Go server, they take two minutes.
+"""
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """A peer that takes so long counts as lost."""
 

@@ -33,20 +33,20 @@ from helios_protocol.messages import Envelope, Malformed, ServerError, Unknown
 from helios_protocol.timestamps import NS, EpochNs
 
 REQUEST_TIMEOUT_S: Final = 15.0
-"""The time limit of a whole request, including the connection. For a WebSocket, it applies until that is open."""
+"""This limits a whole request, including the connection. For a WebSocket, it applies until that is open."""
 READ_TIMEOUT_S: Final = 8.0
-"""The time limit of a REST request. The Go gateway's uptime history can hang (wire.md §5), and others must not wait."""
+"""This limits a REST request. The Go gateway's uptime history can hang (wire.md §5), and others must not wait."""
 DOWNLOAD_TIMEOUT_S: Final = 780.0
-"""Longer than a gateway takes at most to queue, create and send a part."""
+"""A gateway takes less than this to queue, create and send a part."""
 MAX_RECORDING_BYTES: Final = 1024**3
-"""The limit for one hour of a recording. Busy clusters need less than a tenth."""
+"""This is the limit for one hour of a recording. Busy clusters need less than a tenth."""
 CLOSE_TIMEOUT_S: Final = 1.0
-"""How long to wait for the server's Close frame. The Go gateway sends none when it stops."""
+"""The client waits this long for the server's Close frame. The Go gateway sends none when it stops."""
 MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
 TOO_BIG: Final = f"more than {size_text(MAX_MESSAGE_BYTES)}"
 
 _MAX_BODY_BYTES: Final = 64 * 1024
-"""How much is read of the response to a login, or of an error."""
+"""At most this much is read of the response to a login, or of an error."""
 _CHUNK_BYTES: Final = 256 * 1024
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
 """Some gateways respond with 403 or 423 if the account is locked."""

@@ -55,7 +55,7 @@ from helios_protocol.topics import Topic
 STABLE_S: Final = 30.0
 """After working for this long, even a failure that is costly to repeat counts as the first."""
 SOCKET_RETRY_S: Final = 60.0
-"""How often to try the WebSocket while polling over REST."""
+"""While polling over REST, the session tries the WebSocket this often."""
 MAX_FAILED_POLLS: Final = 3
 """After this many failed status polls in a row, the connection is lost."""
 

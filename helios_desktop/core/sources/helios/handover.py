@@ -11,7 +11,7 @@ from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 MAX_WAITING_BYTES: Final = 16 * 1024 * 1024
 _OVERHEAD_BYTES: Final = 256
 _MAX_LAG_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
-"""How far one socket is assumed to be behind the other, at most."""
+"""One socket is assumed to be at most this far behind the other."""
 _STATES: Final = (Status, Latency, Uptime, CustomMetrics)
 """A gateway may make these for each socket on its own, so that they differ. An older one would turn back the state."""
 

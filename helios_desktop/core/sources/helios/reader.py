@@ -67,7 +67,7 @@ from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, parse_
 from helios_protocol.topics import Topic
 
 _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
-"""Bodies that a gateway sends in the order in which things happened."""
+"""A gateway sends these bodies in the order in which things happened."""
 MAX_REMEMBERED_PUSHES: Final = 32
 MAX_DELAY_NS: Final = 30 * NS
 """If a server's clock went back by more than this, it was corrected: no message is delayed that long."""

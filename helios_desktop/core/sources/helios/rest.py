@@ -36,7 +36,7 @@ def token_expiry_s(token: str) -> float | None:
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
-"""The source of one metric, without its name. Only there does the Go gateway send the values of a histogram."""
+"""A metric's source is this plus its name. Only there does the Go gateway send the values of a histogram."""
 
 BODY_TYPES: Final = {
     RestCall.STATUS.source: "status",
@@ -46,10 +46,10 @@ BODY_TYPES: Final = {
     RestCall.SNAPSHOT.source: "snapshot",
     RestCall.METRICS.source: "custom_metrics",
 }
-"""The message type whose body a response has, by source."""
+"""This maps the source of a response to the message type whose body it has."""
 
 RAFT_NOT_ENABLED: Final = "raft not enabled"
-"""The text, in any case, that a gateway without Raft returns with status 503 or 500 (wire.md §5)."""
+"""A gateway without Raft returns this text, in upper or lower case, with status 503 or 500 (wire.md §5)."""
 
 
 def socket_url(address: Address, node: str | None, since: str = "") -> str:

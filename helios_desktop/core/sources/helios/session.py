@@ -66,7 +66,7 @@ _log = logging.getLogger(__name__)
 
 SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
-"""Offered first, because some servers, such as `ws` of Node.js, accept the first offer without knowing it."""
+"""This is offered first: some servers, such as `ws` of Node.js, accept the first offer without knowing it."""
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
     4403: Cause.REVOKED,
@@ -74,7 +74,7 @@ _CAUSES: Final = {
     4426: Cause.UPDATE_NEEDED,
     4429: Cause.TOO_MANY,
 }
-"""Close codes of the demo gateway. All others, 1001 (going away) too, say only that it closed."""
+"""The demo gateway sends these close codes. All others, 1001 (going away) too, say only that it closed."""
 BURST_MESSAGES: Final = 256
 BURST_NS: Final = 2_000_000
 """After this time, or this many messages, the reader lets other tasks run."""

@@ -13,7 +13,7 @@ from helios_protocol.timestamps import NS, EpochNs
 RECEIVE_TIMEOUT_S: Final = 12.0
 """Without any data for this long, although pings were sent, the connection is dead."""
 PING_INTERVAL_S: Final = 5.0
-"""Less than half of `RECEIVE_TIMEOUT_S`, so that at least one ping is unanswered when that ends."""
+"""This is less than half of `RECEIVE_TIMEOUT_S`, so that at least one ping is unanswered when that ends."""
 MIN_SOCKET_AGE_S: Final = 0.5
 """Never close a socket before its first message or this age: the Go gateway can crash (wire.md §2, Closing)."""
 SUSPENDED_S: Final = 15.0
@@ -39,16 +39,16 @@ POLL_INTERVALS_S: Final = {
     RestCall.METRICS: 30.0,
     RestCall.UPTIME_HISTORY: 60.0,
 }
-"""The time between two requests for a resource. That is 0.6 requests per second in all; `MIN_INTERVAL_S` allows 0.9."""
+"""Each resource is requested this often. That is 0.6 requests per second in all; `MIN_INTERVAL_S` allows 0.9."""
 MAX_HISTOGRAMS: Final = 4
 """Each is requested as often as the list of metrics, and more would leave too little of the rate limit."""
 MIN_INTERVAL_S: Final = 1.1
-"""The time between any two requests. It is more than a second, because the gateway counts whole seconds."""
+"""Any two requests are this far apart. It is more than a second, because the gateway counts whole seconds."""
 FIRST_LIMIT_PAUSE_S: Final = 2.5
-"""The pause after a response with status 429. Each further one doubles it, up to `MAX_LIMIT_PAUSE_S`."""
+"""This pause follows a response with status 429. Each further one doubles it, up to `MAX_LIMIT_PAUSE_S`."""
 MAX_LIMIT_PAUSE_S: Final = 60.0
 REFUSED_PAUSE_S: Final = 600.0
-"""The pause before a resource is requested again that the gateway does not have, or does not allow."""
+"""A resource that the gateway does not have, or does not allow, is requested again after this pause."""
 
 _UNAUTHORIZED: Final = 401
 _FORBIDDEN: Final = 403

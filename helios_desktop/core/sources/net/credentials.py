@@ -14,12 +14,12 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 T = TypeVar("T")
 
 OPAQUE_TOKEN_LIFE_S: Final = 900
-"""Lifetime of a token that does not contain one: the Go gateway always uses 15 minutes."""
+"""A token that states no lifetime is valid for this long: the Go gateway always uses 15 minutes."""
 _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
 _TURN_S: Final = 3.0
-"""How long a login holds up the next one. Its gateway may be unreachable."""
+"""A login holds up the next one for at most this long. Its gateway may be unreachable."""
 
 
 class _Key(NamedTuple):

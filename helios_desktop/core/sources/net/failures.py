@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.model.observation import Cause, Diagnosis
 
 SERVER: Final = "server"
-"""The default for `{server}` in the messages."""
+"""This is the default for `{server}` in the messages."""
 MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
 _BYPASS: Final = (
@@ -169,7 +169,7 @@ MESSAGES: Final = {
     ),
 }
 _UNKNOWN: Final = Texts("Connection failed", "")
-"""The texts for a cause that only a missing plugin has."""
+"""These are the texts for a cause that only a missing plugin has."""
 _MEMBER_MESSAGES: Final[dict[Cause, Texts]] = {}
 """These messages replace the messages above for the members of a cluster."""
 _DIAGNOSED: Final = {
@@ -239,7 +239,7 @@ TOKEN_REJECTED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
 MAY_BE_PROXY: Final = frozenset(
     {Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
 )
-"""The failures to open a WebSocket that a proxy which blocks it can cause."""
+"""A proxy that blocks WebSockets can cause these failures."""
 _GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.RAFT_NOT_ENABLED})
 
 

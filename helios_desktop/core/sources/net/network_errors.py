@@ -17,11 +17,11 @@ from helios_desktop.core.system.certificates import VerifyFailure, verify_failur
 from helios_system.portable import system_reason
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
-"""What can go wrong while connecting. The errors of ssl and timeouts are OSErrors."""
+"""Connecting can raise these errors. The errors of ssl and timeouts are OSErrors."""
 NO_TLS: Final = Diagnosis.PORT_WITHOUT_TLS, "the port does not use TLS"
 _CLOSED: Final = "closed without a response"
 _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"})
-"""The reasons that OpenSSL reports if a server answers a TLS handshake in plain text."""
+"""OpenSSL reports these reasons if a server answers a TLS handshake in plain text."""
 
 
 def failure_of_request(error: BaseException, address: Address, proxy: Proxy | None) -> Failure:

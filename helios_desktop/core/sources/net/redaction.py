@@ -17,11 +17,11 @@ from helios_protocol.messages import Malformed
 _MAX_REMEMBERED: Final = 16
 """Pending responses cannot contain an older token than the last 16."""
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
-"""How much of an error is searched for secrets. Far less is shown."""
+"""This much of an error is searched for secrets. Far less is shown."""
 _MAX_KEPT_CHARACTERS: Final = 65_536
-"""How much is kept of a message whose strings must be searched one by one."""
+"""This much is kept of a message whose strings must be searched one by one."""
 _MAX_FIELDS: Final = 16
-"""How many fields of ordinary data are searched for short secrets."""
+"""This many fields of ordinary data are searched for short secrets."""
 _MAX_MATCHED_CHARACTERS: Final = 100_000
 """A server chooses both its tokens and its errors, and can make them match at each position."""
 _MIN_CHARACTERS: Final = 4
@@ -37,7 +37,7 @@ _TELLING_FIELDS: Final = re.compile(
     rf'((?:errors?|message|reason|password|token|secret)"\s*+:[\s\[]*+)({_STRING}(?:\s*+,\s*+{_STRING}(?!\s*:))*+)',
     re.IGNORECASE,
 )
-"""The fields of JSON in which a server reports an error or repeats a login: the end of the name, and the strings."""
+"""In these JSON fields, a server reports an error or repeats a login. A match has the name's end and the strings."""
 _GO_JSON: Final = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 
 

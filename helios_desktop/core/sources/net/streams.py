@@ -22,7 +22,7 @@ from helios_desktop.core.sources.net.x509 import X509, read_der
 from helios_system.portable import IS_WINDOWS
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
-"""How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
+"""After this time, the next IP address of a name is tried in parallel, as in aiohttp."""
 _MAX_RECEIVED_BYTES: Final = 64 * 1024
 _IP_ADDRESS: Final = re.compile(r"[\d.]+|.*:.*")
 STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] (\d{3})")

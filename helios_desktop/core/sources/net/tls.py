@@ -18,7 +18,7 @@ from helios_desktop.core.system.certificates import system_context
 
 HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
-"""The names of the protocols in ALPN."""
+"""These are the names of the protocols in ALPN."""
 
 NOT_VERIFIED: Final = "Certificates are not verified, so anyone on the network path can pose as this cluster."
 NOT_VERIFIED_ADVICE: Final = "Set a CA file instead of skipping the verification."
@@ -50,7 +50,7 @@ class Tls:
     _contexts: dict[str, tuple[object, ssl.SSLContext]] = field(
         default_factory=dict, init=False, repr=False, compare=False
     )
-    """By protocol: the version of the files that was last tried, and the last context that could be loaded."""
+    """Per protocol, this has the last version of the files tried, and the last context that could be loaded."""
 
     @property
     def is_requested(self) -> bool:
@@ -141,7 +141,7 @@ class Tls:
 
 
 SYSTEM_TLS: Final = Tls()
-"""The settings for servers that belong to no cluster, such as proxies and webhooks."""
+"""These are the settings for servers that belong to no cluster, such as proxies and webhooks."""
 
 
 @contextmanager

@@ -19,9 +19,9 @@ from helios_system.timeouts import wait_at_most
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
-"""How long after the handshake a rejection can arrive, in addition to twice the time of the handshake."""
+"""A rejection can arrive this long after the handshake, in addition to twice the time of the handshake."""
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
-"""The preface, with empty settings. It is not a request, but any HTTP server responds to it."""
+"""This is the preface, with empty settings. It is not a request, but any HTTP server responds to it."""
 _TLS_ALERT: Final = b"\x15"
 _MAX_HOSTS: Final = 5
 _ANY_SERVER: Final = Tls(skips_verify=True)

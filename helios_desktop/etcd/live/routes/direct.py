@@ -36,7 +36,7 @@ _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0
 """A stream that is older has passed the handshake, so TLS is not why it ended."""
 TLS_PAUSE_S: Final = 5.0
-"""How long a failure of TLS stands unless the files change. A member logs each failed handshake."""
+"""A failure of TLS stands this long unless the files change. A member logs each failed handshake."""
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ _FIND_FILES: Final = (
     ' p=$1; until [ -e "$p" ]; do p=${p%/*}; p=${p:-/}; done; [ -d "$p" ] && [ -x "$p" ] || echo locked;'
     " n=$((n+1)); shift 2; done"
 )
-"""Takes a CA file and the pattern of a key per distribution. `locked` means that root may find more."""
+"""This takes a CA file and the pattern of a key per distribution. `locked` means that root may find more."""
 _FIND_PROGRAMS: Final = (
     'for name in bash openssl etcd; do command -v "$name" >/dev/null && echo "$name"; done;'
     " [ -e /var/lib/etcd ] && echo etcd"

@@ -18,11 +18,11 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.web_server import find_http_1_proxy
 
 MAX_RESPONSE_BYTES: Final = 256 * 1024
-"""All that may arrive from one call to the next. A status has 100 bytes, and a member list 100 per member."""
+"""This much can arrive from one call to the next. A status has 100 bytes, and a member list 100 per member."""
 MAX_OVERHEAD_BYTES: Final = 8 * 1024
-"""The limit for headers and control frames, which take far longer to decode than data. A response has about 400."""
+"""This limits headers and control frames, which are far slower to decode than data. A response has about 400."""
 _FRAME_OVERHEAD_BYTES: Final = 64
-"""Counted for each frame, because an empty one takes as long as so many bytes of headers."""
+"""This is counted for each frame, because an empty frame takes as long as this many bytes of headers."""
 _MAX_LATE_CALLS: Final = 8
 _FRAME_HEADER_BYTES: Final = 9
 _DATA_FRAME: Final = 0

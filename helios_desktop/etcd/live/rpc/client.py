@@ -29,9 +29,9 @@ LOGIN_TIMEOUT_S: Final = 10.0
 """This is longer than etcd's own limit of 7 s, after which etcd says that there is no quorum."""
 LOGIN_PAUSE_S: Final = 60.0
 MAX_LISTED: Final = 10 * MAX_MEMBERS
-"""The maximum number of URLs in a member list, or of errors in a status."""
+"""This is the maximum number of URLs in a member list, or of errors in a status."""
 _TOKEN: Final = re.compile("[!-~]{1,4096}")
-"""Matches a token that can be sent in a header."""
+"""This matches a token that can be sent in a header."""
 # Only the text identifies an error: some have the code UNKNOWN.
 _NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
 _NO_ROLE: Final = "permission denied"

@@ -47,7 +47,7 @@ _DETAILS: Final = {
     ProcessEnd.KILLED: "killed or crashed",
     ProcessEnd.MACHINE_LOST: "machine probably lost",
 }
-"""What the logs add to “down”."""
+"""The logs add these details to “down”."""
 _VARIANTS: Final = {
     ProcessEnd.SHUT_DOWN: "shut_down",
     ProcessEnd.SIGNALLED: "shut_down",
@@ -56,7 +56,7 @@ _VARIANTS: Final = {
     ProcessEnd.KILLED: "killed",
     ProcessEnd.MACHINE_LOST: "machine_lost",
 }
-"""The keys of the variants of the rule `stopped`."""
+"""These are the keys of the variants of the rule `stopped`."""
 
 
 @dataclass(slots=True, eq=False)

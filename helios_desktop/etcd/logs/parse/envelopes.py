@@ -43,7 +43,7 @@ _ENVELOPES: Final = {
     "other columns": r"""(?=[^"{]{0,300}(?:[{|\t]|raft2|panic|fa[tu]|SIG))"""  # only to fail sooner
     rf"""(?P<columns>(?:[^"'{{:]|:(?! [A-Za-z])){{0,250}}?[\s,;:=|\]] ?)(?={_ETCD})""",
 }
-"""What can be before a line, also several times. The line follows, or is quoted in the group `string` or `cell`."""
+"""These can precede a line, also several times. The line follows, or is quoted in the group `string` or `cell`."""
 _ROWS: Final = [re.compile(pattern) for pattern in _ENVELOPES.values()]
 
 

@@ -15,7 +15,7 @@ from msgspec import Struct
 MAX_LINE: Final = 256 * 1024
 """A longer line is cut off."""
 NO_END: Final = "\r"
-"""Ends the last line of a file if it has no line break, and so may be cut off."""
+"""This ends the last line of a file if it has no line break, and so may be cut off."""
 _DOCUMENT_CHUNKS: Final = 256
 """One value of JSON must fit into so many chunks, which are 16 MiB of a file. An outermost array can have any size."""
 _MAX_CELL_LINES: Final = 200
@@ -32,7 +32,7 @@ _FIELDS: Final = {
     "program": "syslog.identifier ident app.?name program process.name comm unit service app",
     "container": "(k8s_|kubernetes_|kube_)?container(.?name)?",
 }
-"""How the names of the fields of a record end, the preferred one first."""
+"""The names of a record's fields have these endings. The preferred ending comes first."""
 _ENDINGS: Final = [(role, re.compile(rf"(?i)(^|\.)[_@]*{end}$")) for role in _FIELDS for end in _FIELDS[role].split()]
 _OWN_FIELDS: Final = dict.fromkeys(("level", "ts", "caller", "msg"))
 _NESTED: Final = frozenset({dict, list})

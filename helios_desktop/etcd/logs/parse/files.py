@@ -32,11 +32,11 @@ from helios_system.portable import open_without_waiting, wait_for_data
 
 MAX_FILES: Final = 100_000
 MAX_KEPT: Final = 100_000
-"""The limit for the lines of all files. When there are that many, they are merged into half as many."""
+"""This is the limit for the lines of all files. When there are that many, they are merged into half as many."""
 MAX_RATIO: Final = 500
 """Real logs are compressed by a factor of 10 to 100."""
 FREE_BYTES: Final = 64 << 20
-"""What may be unpacked whatever the ratio."""
+"""This much can be unpacked whatever the ratio."""
 _CHUNK: Final = 1 << 16
 _REPORT_EVERY: Final = 1 << 18
 _WAIT_S: Final = 0.1

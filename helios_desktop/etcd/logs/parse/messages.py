@@ -179,9 +179,9 @@ MESSAGES: Final[Mapping[str, LineKind]] = {
 }
 
 CAMPAIGN: Final = LineKind(lambda fields: (fields["msg"], 0))
-"""What a member repeats for as long as it is cut off."""
+"""A member repeats these messages for as long as it is cut off."""
 ROLE: Final = LineKind()
-"""What ends a campaign."""
+"""These messages end a campaign."""
 _OTHER_ERROR: Final = LineKind(lambda fields: (fields["msg"], 0))
 _OPEN_FILES: Final = _flood()
 _FATAL: Final = LineKind()

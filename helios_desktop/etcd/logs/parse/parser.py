@@ -39,7 +39,7 @@ from helios_desktop.etcd.logs.parse.text_formats import (
 from helios_desktop.etcd.logs.parse.thinning import joined_ranges, thinned
 
 MAX_LINES: Final = 40_000
-"""The limit per file. When a file has that many lines, they are merged into half as many."""
+"""This is the limit per file. When a file has that many lines, they are merged into half as many."""
 MAX_RANGES: Final = 100_000
 _MAX_WRITERS: Final = 1024
 _MAX_FLOODS: Final = 512

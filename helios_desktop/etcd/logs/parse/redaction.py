@@ -9,7 +9,7 @@ from helios_desktop.etcd.logs.parse.messages import FIELDS, Fields
 MAX_TEXT: Final = 600
 _MAX_ITEMS: Final = 16
 _MAX_PER_LINE: Final = 2500
-"""The limit for the characters of all fields, each of which counts as at least `_FIELD_SIZE`."""
+"""This is the limit for the characters of all fields, each of which counts as at least `_FIELD_SIZE`."""
 _FIELD_SIZE: Final = 50
 
 # Kubernetes' second segment is the type of the resource. Elsewhere it can be a user or a token.

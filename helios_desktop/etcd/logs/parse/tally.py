@@ -24,7 +24,7 @@ ROUTINE: Final = re.compile(
     "|setting up serving from embedded etcd failed.*[cC]losed|transport: .*use of closed network connection"
     "|server is likely overloaded|avoid queries with large range"
 )
-"""What a healthy member logs as it starts, connects or shuts down, and hints that only follow another warning."""
+"""A healthy member logs these as it starts, connects or shuts down, or they only follow another warning."""
 _OTHERS: Final = "other messages, too many to list"
 _PAUSE_S: Final = 3
 _REQUESTS: Final = {"request stats": "time spent", "apply request took too long": "took"}

@@ -14,7 +14,7 @@ _STEPS: Final = {
     Tag.TAKES_OVER: 0,
     Tag.CANDIDATE: 1,
 }
-"""How far the term in a line can be ahead of the last one that the member has logged."""
+"""The term in a line can be this far ahead of the last one that the member has logged."""
 
 
 def find_holes(entries: Sequence[LineEntry]) -> Iterator[RangeNs]:

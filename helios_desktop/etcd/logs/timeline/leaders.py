@@ -20,7 +20,7 @@ from helios_protocol.timestamps import NS
 T = TypeVar("T")
 
 DELAY_NS: Final = NS // 4
-"""How long a member that works can take to log what a peer did."""
+"""A member that works can take this long to log what a peer did."""
 
 NO_RESPONSE: Final = re.compile("timeout|deadline exceeded|no route to host|is unreachable|host is down")
 

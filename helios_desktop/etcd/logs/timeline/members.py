@@ -12,7 +12,7 @@ from helios_desktop.etcd.logs.timeline.identities import MemberLog
 from helios_protocol.timestamps import NS
 
 NEVER: Final = 2**80
-"""The end of what lasts until the log ends."""
+"""This is the end of what lasts until the log ends."""
 
 PROBE_NS: Final = 12 * NS
 """Peers are probed every 5 s, and a failure is reported every 5 s. The first report takes up to `FIRST_PROBE_NS`."""

@@ -16,7 +16,7 @@ from helios_desktop.etcd.rules.metrics import find_alarm
 from helios_protocol.names import sorted_names
 
 _CONFIRMATIONS: Final = 3
-"""Our choice, without false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""
+"""This number gave no false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

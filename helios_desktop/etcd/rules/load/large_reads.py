@@ -18,14 +18,14 @@ from helios_desktop.etcd.rules.metrics import per_second, start_ns
 from helios_protocol.timestamps import NS
 
 _LARGE_BYTES: Final = 64_000
-"""The minimum size of the average response. Our choice: low, since the average includes all small responses."""
+"""The average response must be this large. We chose a low limit, since the average includes all small responses."""
 _HEAVY_PER_S: Final = 5 * MB  # our choice, to leave out intervals with ordinary traffic
 _MIN_BYTES: Final = 100 * MB  # our choice: well below the 900 MB that a member sent in our run with large reads
 _MIN_MEMORY: Final = 200 * MB  # our choice: in that run, the memory rose from 190 to 976 MB
 _BACKUP_PART_BYTES: Final = 33_000  # etcd sends a backup in parts of 32 KiB (`snapshotSendBufferSize`), plus headers
 _LINGERS_NS: Final = 10 * NS  # our choice, to bridge the pauses between reads
 _BEFORE_NS: Final = 180 * NS
-"""The usual memory is the lowest in this time. Our choice: `MemberReport.trend` is detailed for 3 min."""
+"""The usual memory is the lowest in this time. We chose it because `MemberReport.trend` is detailed for 3 min."""
 
 
 class _LargeReads(NamedTuple):

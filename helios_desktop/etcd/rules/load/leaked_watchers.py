@@ -17,7 +17,7 @@ from helios_protocol.timestamps import NS
 
 _MANY: Final = 10_000  # our choice: in our run, 40 000 watchers doubled a member's memory
 _LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * NS: (5_000, 0.5)}
-"""The minimum rise of the watchers (number, share), by its duration. Our choice: a short rise must be steeper."""
+"""Watchers must grow by this (number, share), per duration. We require a short growth to be steeper."""
 
 
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:

@@ -13,7 +13,7 @@ from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS
 
 _UPGRADE_NS: Final = 3_600 * NS
-"""Our choice: an upgrade restarts the next member within this time, even if it drains and reboots the machine."""
+"""We assume that an upgrade restarts the next member within this time, even if it drains and reboots the machine."""
 _VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
 
 

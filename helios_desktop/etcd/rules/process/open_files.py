@@ -15,9 +15,9 @@ from helios_desktop.core.model.report import RESERVED_FILES, Measurement, Member
 from helios_desktop.etcd.rules.metrics import measured_members
 
 _NEAR_PERCENT: Final = 80
-"""From here on, etcd warns in its log."""
+"""From this share of the limit on, etcd warns in its log."""
 _FAR_PERCENT: Final = 70
-"""Below this, it is resolved."""
+"""Below this share of the limit, the finding is resolved."""
 
 
 def limit_text(name: str, latest: Measurement) -> str:

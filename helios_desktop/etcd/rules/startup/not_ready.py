@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_protocol.timestamps import NS
 
 _START_NS: Final = 15 * NS
-"""Our choice: a normal start takes less time."""
+"""We assume that a normal start takes less time."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -24,13 +24,13 @@ from helios_protocol.timestamps import NS
 
 _WAL: Final = "WAL fsync"
 _SLOW_MEAN_MS: Final = 50
-"""Our choice: five times what etcd recommends for the 99th percentile. Cloud disks take 10 to 15 ms."""
+"""We chose five times what etcd recommends for the 99th percentile. Cloud disks take 10 to 15 ms."""
 _IN_A_ROW: Final = 3
 """A hiccup of a second can fall into two measurements."""
 _MOST_MEASUREMENTS: Final = 12
-"""Most of the 16 measurements that are kept. Our choice: a hiccup every 10 s falls into at most 8."""
+"""This is most of the 16 measurements that are kept. We chose it because a hiccup every 10 s falls into at most 8."""
 _LASTS_NS: Final = 8 * NS
-"""A disk is no longer slow after this time of fast writes. Our choice, so that the finding does not flap."""
+"""A disk is no longer slow after this time of fast writes. We chose it so that the finding does not flap."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

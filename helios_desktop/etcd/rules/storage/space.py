@@ -25,12 +25,12 @@ GAPS: Final = "gaps"
 
 _HOUR_NS: Final = 60 * MINUTE_NS
 _LONG_NS: Final = 15 * MINUTE_NS
-"""Our choice: Kubernetes compacts every 5 min by default, so each third of this time has a compaction."""
+"""We chose this because Kubernetes compacts every 5 min by default, so each third of this time has a compaction."""
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
-"""How far ahead a growth counts, by its duration. 4 h is as in etcd's mixin; the rest is our choice, for floods."""
+"""A growth counts this far ahead, by its duration. 4 h is as in etcd's mixin; we chose the rest, for floods."""
 _MAX_FORECAST_NS: Final = 60 * DAY_NS  # our choice: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
-"""Below this share, a database is no longer nearly full. Our choice: below `NEARLY_FULL`, to prevent flapping."""
+"""Below this share, a database is no longer nearly full. We chose it below `NEARLY_FULL`, to prevent flapping."""
 _URGENT_NS: Final = 15 * NS  # our choice: by then, a database that is filled at once has its alarm
 _URGENT_PERCENT: Final = 95  # as in `etcdDatabaseQuotaLowSpace` of etcd's mixin
 _ROOT_CAUSES: Final = ("key_flood", "no_compaction")
@@ -71,7 +71,7 @@ REMEDIES: Final = {
     HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
     GAPS: (_BACK_UP, _DEFRAGMENT),
 }
-"""The remedies, by the kind of `SpaceUse`."""
+"""These are the remedies, by the kind of `SpaceUse`."""
 CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 REQUEST_S: Final = 2.0
 RETRY_S: Final = 0.2
 MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
-"""The errors that malformed data can cause, because nats-py does not check what it receives."""
+"""Malformed data can cause these errors, because nats-py does not check what it receives."""
 
 
 class PlainTextError(NatsError):

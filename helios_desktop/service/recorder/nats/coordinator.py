@@ -37,7 +37,7 @@ EXPIRY_S: Final = 5.0
 _ELECTION_S: Final = 15.0
 """If JetStream stores nothing for longer, the cause is not a change of its leader."""
 _LISTENING_STEPS: Final = 25
-"""How long to wait for the others at the start. Steps are counted, so that a busy start does not use up the time."""
+"""At the start, a recorder waits this many steps for the others. Unlike a time, a busy start cannot use them up."""
 _KEY_TTL_S: Final = 60.0
 _STOP_S: Final = 3.0
 _MAX_RECORDERS: Final = 2_000

@@ -32,7 +32,7 @@ HOUR_NS: Final = 3600 * NS
 KEPT_S: Final = 90 * 86_400.0
 _TRANSFER_S: Final = 60.0
 _HOURS: Final = 24
-"""How many past hours a gateway uploads if they are missing."""
+"""A gateway uploads this many past hours if they are missing."""
 _MAX_BYTES: Final = 256 * 1024 * 1024
 _PERIOD_S: Final = 20.0
 _SLACK_NS: Final = 3 * NS

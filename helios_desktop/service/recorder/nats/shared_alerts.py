@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS
 from helios_system.tasks import error_name, in_background
 
 _MAX_AHEAD_NS: Final = 366 * 86_400 * NS
-"""Generous, because the alerts of a gateway with a wrong clock must be resolved, too."""
+"""The limit is generous, because the alerts of a gateway with a wrong clock must be resolved, too."""
 _WRITE_S: Final = 1.0
 _MAX_CHARACTERS: Final = 20_000
 _decoder: Final[msgspec.json.Decoder[NotificationLog]] = msgspec.json.Decoder(NotificationLog)

@@ -30,7 +30,7 @@ from helios_system.tasks import Tasks
 WARM_S: Final = 15.0
 """Some rules need this long to find a fault. A successor watches beside its predecessor meanwhile."""
 LINGER_S: Final = 30.0
-"""How long a cluster is watched after its last client, which may be reconnecting."""
+"""A cluster is watched for this long after its last client, which may be reconnecting."""
 _OVERVIEW_S: Final = 3.0
 _RECORDING_S: Final = 10.0
 _NOT_MINE: Final = {

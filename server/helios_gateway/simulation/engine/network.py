@@ -70,7 +70,7 @@ class Network:
     """
 
     ALL_NODES = ""
-    """Instead of a node's name: the fault applies to all links."""
+    """A fault with this in place of a node's name applies to all links."""
 
     def __init__(self, profile: NetworkProfile, rng: random.Random) -> None:
         self._profile = profile

@@ -20,7 +20,7 @@ from helios_gateway.simulation.engine.raft_interface import LogEntry, Put, RaftS
 from helios_gateway.simulation.engine.reports import MetricsChanged, MetricView, NodeView, SimulationEvent
 
 MAX_NODES: Final = 9
-"""The maximum at the start. More nodes can be added later."""
+"""A cluster starts with at most this many nodes. More nodes can be added later."""
 START_TIMEOUT_S: Final = 600.0
 
 KEY_COUNT: Final = 2000
@@ -34,7 +34,7 @@ METRICS_INTERVAL_S: Final = 5.0
 CHAOS_RETRY_S: Final = 2.0
 TRANSFER_TIMEOUT_S: Final = 2.5
 DEMO_SETTINGS: Final = RaftSettings(snapshot_threshold=2_500)
-"""A snapshot about every two minutes, so that they do not fill the timeline."""
+"""A node takes a snapshot only about every two minutes, so that snapshots do not fill the timeline."""
 
 
 class Simulation:

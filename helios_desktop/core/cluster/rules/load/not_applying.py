@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Finding
 from helios_protocol.timestamps import NS
 
 _STUCK_NS: Final = 9 * NS // 2
-"""Our choice: five polling periods of one second, which can be a little short."""
+"""We chose five polling periods of one second, which can be a little short."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

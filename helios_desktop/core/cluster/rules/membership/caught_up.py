@@ -11,7 +11,7 @@ from helios_desktop.core.model.report import Role
 from helios_protocol.timestamps import NS
 
 CAUGHT_UP_NS: Final = 60 * NS
-"""When a promotion is suggested. Our choice: many tools promote a learner by themselves, and need time for that."""
+"""A promotion is suggested after this time. We chose to wait, since many tools promote a learner by themselves."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -13,7 +13,7 @@ from helios_desktop.core.model.sentences import members_text
 from helios_protocol.timestamps import NS
 
 _GRACE_NS: Final = 6 * NS
-"""Our choice: a member list can be requested less often than the status."""
+"""We chose this because a member list can be requested less often than the status."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

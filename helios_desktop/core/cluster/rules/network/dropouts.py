@@ -7,7 +7,7 @@ from helios_desktop.core.model.report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 DROPOUTS_NS: Final = 20 * NS
-"""Our choice: with a quarter of its packets lost, a member of etcd dropped out about every 5 s."""
+"""We chose this because with a quarter of its packets lost, a member of etcd dropped out about every 5 s."""
 _MAX_SPANS: Final = 40  # two changes per second
 
 
