@@ -323,7 +323,8 @@ def _unknown_members_text(members: Sequence[MemberHealth], evidence: Evidence, t
         return members[0].reason.text
 
     # Of a follower in the leader's term, it is only unknown whether the leader gets its responses.
-    in_term = {node for node, observer in evidence.valid.items() if term in (None, observer.report.present_term)}
+    observers = evidence.valid
+    in_term = {node for node, observer in observers.items() if term in (None, observer.report.present_term)}
     followers = [member.id for member in members if member.role is Role.FOLLOWER and member.id in in_term]
     others = [node for node in nodes if node not in followers]
 

@@ -154,7 +154,7 @@ class ConnectionState(Struct, frozen=True, gc=False):
 
 
 class Traffic(Struct, frozen=True, gc=False):
-    """Statistics of the messages from one server. The counts only rise, also across reconnects."""
+    """Statistics of the messages from one server. The counts only grow, also across reconnects."""
 
     last_ns: EpochNs | None = None
     """When the last message of any type arrived; None while `messages` is 0."""

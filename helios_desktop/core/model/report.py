@@ -214,7 +214,7 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def progress(self) -> int | None:
-        """A number that rises with each write: the revision, or else the commit index."""
+        """A number that grows with each write: the revision, or else the commit index."""
         return self.commit_index if self.revision is None else self.revision
 
     @property

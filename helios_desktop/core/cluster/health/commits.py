@@ -56,7 +56,8 @@ def is_commit_overdue(evidence: Evidence) -> bool:
     Only the members that are furthest ahead count, because the index of one that is cut off stands still anyway.
     """
     highest = evidence.state.writes.highest
-    statuses = [observer.report.statuses[-1] for observer in evidence.valid.values() if observer.report.statuses]
+    observers = evidence.valid.values()
+    statuses = [observer.report.statuses[-1] for observer in observers if observer.report.statuses]
     if highest is None or not statuses:
         return False
     latest = max(statuses, key=lambda status: (status.progress or 0, status.at_ns))

@@ -248,7 +248,8 @@ class Evidence:
             The contacts by peer id; empty if the member has no current report of them.
         """
         if node not in self._contacts:
-            self._contacts[node] = dict(self._find_contacts(self.valid[node])) if node in self.valid else {}
+            observer = self.valid.get(node)
+            self._contacts[node] = {} if observer is None else dict(self._find_contacts(observer))
         return self._contacts[node]
 
     def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:

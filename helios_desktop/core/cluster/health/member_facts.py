@@ -76,7 +76,8 @@ class MemberFacts:
 
         self.before = evidence.state.health.members.get(node) or MemberHealth(node)
         self.was_partitioned = self.before.reachability is Reachability.PARTITIONED
-        self.is_on_its_own = not evidence.has_peer_reports and self.valid is not None and bool(self.report.statuses)
+        has_sent_status = self.valid is not None and bool(self.report.statuses)
+        self.is_on_its_own = not evidence.has_peer_reports and has_sent_status
 
     @property
     def earliest_loss_ns(self) -> int:
@@ -444,7 +445,8 @@ class MemberFacts:
         evidence = self.evidence
         term = self.report.present_term
         due_ns = (self.last_sign_ns or 0) + evidence.capabilities.status_period_ns
-        has_committed = any(rise.term == term and rise.after_ns > due_ns for rise in evidence.state.writes.rises)
+        rises = evidence.state.writes.rises
+        has_committed = any(rise.term == term and rise.after_ns > due_ns for rise in rises)
         return has_committed or is_any_back({self.node: due_ns}, evidence)
 
 

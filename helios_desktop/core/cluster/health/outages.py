@@ -81,7 +81,8 @@ class _Facts:
     @property
     def is_leaderless(self) -> bool:
         """An election has just ended, or writes are down while a member reports that there is no leader."""
-        lacks_leader = not self.leadership.exists and any(map(self.evidence.has_no_leader, self.evidence.valid))
+        observers = self.evidence.valid
+        lacks_leader = not self.leadership.exists and any(map(self.evidence.has_no_leader, observers))
         return bool(self.new_term) or (self.is_down and lacks_leader)
 
     @property

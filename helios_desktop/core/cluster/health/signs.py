@@ -174,7 +174,8 @@ def slow_wait_s(evidence: Evidence) -> float:
     was_fast = history.slowed_ns > history.since_ns + evidence.paced(2 * WARM_UP_NS)
     delayed_ns = history.slowed_ns if was_fast else evidence.now_ns
 
-    trips = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
+    observers = evidence.valid.values()
+    trips = (trip.value for observer in observers for trip in observer.report.round_trips.values())
     usual_ms = (min(trip.ms, trip.usual_ms) for trip in trips if trip.first_ns <= delayed_ns)
     longest_ms = max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0)
     return _SLOW_WAIT_S + 2 * longest_ms / 1000

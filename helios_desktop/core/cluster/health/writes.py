@@ -183,7 +183,8 @@ class _Facts:
         if outage is None or outage.ended_ns is not None or self.leadership.exists or not evidence.valid:
             return False
         is_quiet = self.quiet_ns >= evidence.now_ns - outage.lasted_until_ns and outage.shortest_ns >= signs.STOPPED_NS
-        return is_quiet and not any(is_steady_follower(evidence.valid[node], ELECTION_NS) for node in self.active)
+        observers = evidence.valid
+        return is_quiet and not any(is_steady_follower(observers[node], ELECTION_NS) for node in self.active)
 
     @property
     def quorum_is_lost(self) -> bool:
@@ -272,7 +273,8 @@ class _Facts:
         if observer is None or observer.freshness.last_status_ns is None or leader in self.evidence.valid:
             return False
         due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
-        return self.quiet_ns <= commits.MAX_GAP_NS and all(rise.after_ns < due_ns for rise in self.history.rises)
+        rises = self.history.rises
+        return self.quiet_ns <= commits.MAX_GAP_NS and all(rise.after_ns < due_ns for rise in rises)
 
     @property
     def leader_has_gone(self) -> bool:
@@ -378,7 +380,8 @@ class _Facts:
     def paused_unmeasured(self) -> bool:
         """Regular writes have ended lately, and the metrics that would show pending ones are missing."""
         evidence = self.evidence
-        was_regular = len(self.history.rises) == KEPT_RISES and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
+        is_history_full = len(self.history.rises) == KEPT_RISES
+        was_regular = is_history_full and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
         is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, self.active))
         return bool(was_regular) and is_unmeasured
 

@@ -262,7 +262,7 @@ class Series:
 
     def __init__(self) -> None:
         self.version = 0
-        """Rises with each sample, and with each change of `ends_s`."""
+        """This number grows with each sample, and with each change of `ends_s`."""
         self.ends_s: dict[float, float] = {}
         """As in `Sampled`."""
         self.last_s = -math.inf

@@ -47,7 +47,8 @@ def is_awaited(facts: Facts, node: str) -> bool:
         return False
 
     additions_ns = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]
-    is_absent = facts.members[node].reachability is Reachability.UNREACHABLE and node not in facts.evidence.valid
+    is_unreachable = facts.members[node].reachability is Reachability.UNREACHABLE
+    is_absent = is_unreachable and node not in facts.evidence.valid
     if not (additions_ns and is_absent):
         return not facts.state.members[node].is_started
 
