@@ -29,7 +29,7 @@ def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:
         kind for item in modules for kind in vars(item).values() if isinstance(kind, type) and issubclass(kind, Struct)
     ]
     structs += [source.reader.memory for source in SOURCES.values()]
-    fields = repr(sorted({kind.__struct_fields__ for kind in structs}))
+    fields = repr(sorted({kind.__struct_encode_fields__ for kind in structs}))
     # If this fails, raise FOLD_VERSION, and then update both numbers here.
     assert FOLD_VERSION == 87
-    assert zlib.crc32(fields.encode()) == 958_880_453
+    assert zlib.crc32(fields.encode()) == 457_454_759
