@@ -17,7 +17,7 @@ from helios_desktop.core.config.toml_file import FileError, read_config_text
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.sources.check_results import Outcome, Verdict, note, ok
+from helios_desktop.core.sources.check_results import Outcome, StepConclusion, note, ok
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
@@ -57,7 +57,7 @@ def step_name(step: DiagnosticStep) -> str:
 def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
     """Run all checks, and yield each result as soon as it is known. No asyncio loop may run in this thread."""
     source = member_source()
-    checks: dict[DiagnosticStep, Callable[[], Verdict]] = {
+    checks: dict[DiagnosticStep, Callable[[], StepConclusion]] = {
         DiagnosticStep.VERSIONS: _check_versions,
         DiagnosticStep.QT: _check_qt,
     }
@@ -71,11 +71,11 @@ def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[D
         yield DiagnosticResult(step, verdict.outcome, time.perf_counter() - started, verdict.text, verdict.advice)
 
 
-def _failed(text: str, advice: str) -> Verdict:
-    return Verdict(Outcome.FAILED, text, advice)
+def _failed(text: str, advice: str) -> StepConclusion:
+    return StepConclusion(Outcome.FAILED, text, advice)
 
 
-def _check_versions() -> Verdict:
+def _check_versions() -> StepConclusion:
     python = f"{platform.python_implementation()} {platform.python_version()}"
     text = f"Helios Desktop {program_version()}, {python}, {platform.platform()}."
     if not is_supported():
@@ -83,7 +83,7 @@ def _check_versions() -> Verdict:
     return ok(text)
 
 
-def _check_qt() -> Verdict:
+def _check_qt() -> StepConclusion:
     consequence = "The desktop app is not available; all other commands work."
     try:
         qt_version = import_module("PySide6").__version__
@@ -99,7 +99,7 @@ def _check_qt() -> Verdict:
     return _check_loop(qt_version)
 
 
-def _check_loop(qt_version: str) -> Verdict:
+def _check_loop(qt_version: str) -> StepConclusion:
     try:
         load_qt()
         from helios_desktop.qt.loop_check import check_loop  # noqa: PLC0415 - Qt can be missing
@@ -121,14 +121,14 @@ def _check_loop(qt_version: str) -> Verdict:
     return ok(f"Qt {qt_version}; its system libraries are installed, and its event loop can connect.")
 
 
-def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Verdict:
+def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> StepConclusion:
     try:
         read_config_text(file.path)
     except FileError as error:
         return note(f"{file.path.name} is ignored: {error.reason}")
-    _settings, mistakes = file.read()
-    if mistakes:
-        lines = ", ".join(str(line) for line in sorted({mistake.line for mistake in mistakes}))
+    _settings, problems = file.read()
+    if problems:
+        lines = ", ".join(str(line) for line in sorted({problem.line for problem in problems}))
         return note(
             f"{file.path.name} has errors (lines: {lines}); these settings are ignored.",
             "See Settings… in the desktop app for details.",

@@ -128,10 +128,10 @@ async def _read_past(config: ClusterConfig, since_ns: int, tasks: Tasks, err: Te
 
 def alert_settings(file: SettingsFile) -> AlertSettings:
     """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
-    settings, mistakes = file.read()
+    settings, problems = file.read()
     if not channels_of(settings.alerts):
         message = f"No alert webhook or command is configured. Set one in the [alerts] section of {file.path}."
-        lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in mistakes]
+        lines = [f"Line {problem.line}: {problem.reason}" for problem in problems]
         raise CommandError(ExitCode.FAILURE, " ".join([message, *lines]))
     return settings.alerts
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from PySide6.QtCore import QFileSystemWatcher, QObject, QTimer, Signal
 
-from helios_desktop.core.config.setting_reader import Mistake
+from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 
@@ -56,18 +56,18 @@ class LiveSettings(QObject):
     """The user's current settings, with a signal for changes. After `watch`, edits by other programs apply too.
 
     Args:
-        file: The settings file, which is read immediately. Errors in its content are listed in `mistakes`.
+        file: The settings file, which is read immediately. Errors in its content are listed in `problems`.
     """
 
     changed = Signal()
-    """`current` or `mistakes` changed."""
+    """`current` or `problems` changed."""
     saved_clusters_changed = Signal()
     """The saved clusters may have changed."""
 
     def __init__(self, file: SettingsFile) -> None:
         super().__init__()
         self.file = file
-        self.read: tuple[Settings, tuple[Mistake, ...]] = file.read()
+        self.read: tuple[Settings, tuple[ConfigProblem, ...]] = file.read()
         """Never modified, only replaced, so that other threads can read it."""
         self._watch: FileWatch | None = None
 
@@ -77,17 +77,17 @@ class LiveSettings(QObject):
         return self.read[0]
 
     @property
-    def mistakes(self) -> tuple[Mistake, ...]:
-        """The mistakes in the file, by line."""
+    def problems(self) -> tuple[ConfigProblem, ...]:
+        """The problems in the file, by line."""
         return self.read[1]
 
     @property
     def problem(self) -> str:
-        """The first mistake in the file and the number of others, for the banner; "" if there are none."""
-        if not self.mistakes:
+        """The first problem in the file and the number of others, for the banner; "" if there are none."""
+        if not self.problems:
             return ""
-        first = self.mistakes[0]
-        more = f" And {len(self.mistakes) - 1} more." if len(self.mistakes) > 1 else ""
+        first = self.problems[0]
+        more = f" And {len(self.problems) - 1} more." if len(self.problems) > 1 else ""
         return f"{self.file.path}, line {first.line}: {first.reason}{more}"
 
     def watch(self, saved_clusters: Path) -> None:

@@ -151,8 +151,8 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
 
 
 def test_settings_are_read(release: Path) -> None:
-    _settings, mistakes = SettingsFile(release).read()
-    assert not mistakes
+    _settings, problems = SettingsFile(release).read()
+    assert not problems
 
 
 def test_setting_that_does_not_exist_is_ignored_with_a_note(release: Path) -> None:

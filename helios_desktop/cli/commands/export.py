@@ -37,7 +37,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 
 
 @dataclass(frozen=True)
-class RecordedPart:
+class ExportedPart:
     """The part of a recording that `export` or `report` writes.
 
     Attributes:
@@ -187,7 +187,7 @@ async def export(
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
-    def write(part: RecordedPart, target: Path, progress: Progress) -> Exported:
+    def write(part: ExportedPart, target: Path, progress: Progress) -> Exported:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = replace(typed, since_ns=times.since_ns or typed.since_ns, until_ns=times.until_ns or typed.until_ns)
         request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=part.is_complete)
@@ -226,7 +226,7 @@ def output_file(path: Path) -> Iterator[Path]:
 
 
 @asynccontextmanager
-async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err: TextIO) -> AsyncIterator[RecordedPart]:
+async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err: TextIO) -> AsyncIterator[ExportedPart]:
     """Yield what is to be written. A live cluster is recorded first, and its summary is printed afterwards.
 
     While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
@@ -234,7 +234,7 @@ async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err:
     """
     warn_of_unknown_types(options.types, err, is_live=isinstance(source, LiveCluster))
     if isinstance(source, Path):
-        yield RecordedPart(source, options.bounds)
+        yield ExportedPart(source, options.bounds)
         return
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         journal = Path(folder) / "recorded.journal"
@@ -248,7 +248,7 @@ async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err:
         if recorded.result.error is not None:
             raise recorded.result.error
         is_complete = recorded.result.reason is StopReason.FINISHED and recorded.is_complete
-        yield RecordedPart(journal, WHOLE_RECORDING, is_complete, recorded.result.code)
+        yield ExportedPart(journal, WHOLE_RECORDING, is_complete, recorded.result.code)
         err.write(recorded.summary + "\n")
         if not recorded.is_complete:
             print_message(err, recorded.missing_data)

@@ -23,7 +23,7 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row, incident_rows, open_rows
 from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.progress import Job
-from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
+from helios_desktop.core.export.report_checks import RangeChecks, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event
@@ -127,7 +127,7 @@ async def incidents_of_recording(
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
-    def read(progress: Progress) -> tuple[list[IncidentRow], Checked | None, list[LogWarning]]:
+    def read(progress: Progress) -> tuple[list[IncidentRow], RangeChecks | None, list[LogWarning]]:
         within = resolve_range(path, options.bounds, None)
         job = Job(progress)
         with opened(path) as reader:

@@ -7,8 +7,8 @@ from typing import Any, TextIO
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.commands.export import (
+    ExportedPart,
     ExportOptions,
-    RecordedPart,
     export_options,
     open_source,
     output_file,
@@ -38,7 +38,7 @@ async def command(*, source: GivenSource, bounds: TimeRange, **values: Any) -> i
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
     """Save the incident report of `source`, and return the exit code. Raises `CommandError`."""
 
-    def write(part: RecordedPart, target: Path, progress: Progress) -> None:
+    def write(part: ExportedPart, target: Path, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)
         chosen = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
         write_report(target, part.path, chosen, zone=options.zone, progress=progress)

@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.history.series import Array, Sampled
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, TERM, WAL_FSYNC, source_graphs
 from helios_desktop.core.graphs.lanes import leader_lane
-from helios_desktop.core.graphs.periods import Period, sender_at, senders_of
+from helios_desktop.core.graphs.periods import GraphPeriod, sender_at, senders_of
 from helios_desktop.core.graphs.samples import Samples, value_at, values_at
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import amount_text, rate_text
@@ -166,7 +166,7 @@ def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, he
     label_width = max(name_width(view, width) + 2, len("Commits")) + 1
     plot_width = width - label_width - 2 * _VALUE_WIDTH
     axis = TimeAxis(view.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
-    periods = [Period(since_ns=0, until_ns=view.state.now_ns, state=view.state, series=view.series, incidents=())]
+    periods = [GraphPeriod(since_ns=0, until_ns=view.state.now_ns, state=view.state, series=view.series, incidents=())]
     shades = _shades(periods, axis)
 
     all_names = graph.names(view)
@@ -235,7 +235,7 @@ def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array]
     return lambda plotted: plotted / top, False
 
 
-def _shades(periods: Sequence[Period], axis: TimeAxis) -> dict[int, tuple[str, str]]:
+def _shades(periods: Sequence[GraphPeriod], axis: TimeAxis) -> dict[int, tuple[str, str]]:
     """Return the character and the style of each cell that is in a band."""
     visible_bands = bands(periods, round(axis.start_s * NS), periods[-1].until_ns)
     gaps = [((band.since_ns, band.until_ns), ("╱", cells.BORDER)) for band in visible_bands if band.outage is None]
@@ -282,7 +282,7 @@ def _tick_labels(axis: TimeAxis) -> str:
     return text.ljust(width)
 
 
-def _leader_lane(view: ViewState, periods: Sequence[Period], axis: TimeAxis) -> Content:
+def _leader_lane(view: ViewState, periods: Sequence[GraphPeriod], axis: TimeAxis) -> Content:
     """Return a line for each leader, with its name if that fits; crosses without a leader; nothing if it is unknown."""
     width = axis.columns // 2
     lane = [(" ", "")] * width

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, runs
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident, Span
+from helios_desktop.core.model.incident import FindingSpan, Incident
 from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
@@ -104,7 +104,7 @@ def may_continue(incident: Incident, announced: Collection[str]) -> bool:
     return incident.severity > Severity.NOTICE and not is_hiccup
 
 
-def _slowness(spans: Sequence[Span], for_s: int, now_ns: int) -> Urgency:
+def _slowness(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> Urgency:
     """Return the urgency of slowness: that of the cluster as a whole, and that of each further member."""
     if not _is_slow_for(spans, for_s, now_ns):
         return Urgency(Severity.NOTICE, frozenset(), frozenset())
@@ -120,15 +120,15 @@ def _slowness(spans: Sequence[Span], for_s: int, now_ns: int) -> Urgency:
     return Urgency(_severity(spans), frozenset(due), frozenset(named))
 
 
-def _troubles(incident: Incident) -> dict[str, list[Span]]:
-    troubles: dict[str, list[Span]] = {}
+def _troubles(incident: Incident) -> dict[str, list[FindingSpan]]:
+    troubles: dict[str, list[FindingSpan]] = {}
     for span in incident.spans:
         if span.severity > Severity.NOTICE and span.cause in RULES:
             troubles.setdefault(_trouble_name(span), []).append(span)
     return troubles
 
 
-def _trouble_name(span: Span) -> str:
+def _trouble_name(span: FindingSpan) -> str:
     rule = RULES[span.cause]
     if rule.is_permanent or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
         return rule.name
@@ -147,22 +147,22 @@ def _trouble_name(span: Span) -> str:
     return f"{rule.incident_topic} {span.node}"
 
 
-def _is_current(spans: Sequence[Span], now_ns: int) -> bool:
+def _is_current(spans: Sequence[FindingSpan], now_ns: int) -> bool:
     return any(span.last_ns >= now_ns for span in spans)
 
 
-def _severity(spans: Sequence[Span]) -> Severity:
+def _severity(spans: Sequence[FindingSpan]) -> Severity:
     is_critical = _has_lasted([span for span in spans if span.severity is Severity.CRITICAL])
     return Severity.CRITICAL if is_critical else Severity.WARNING
 
 
-def _has_lasted(spans: Sequence[Span]) -> bool:
+def _has_lasted(spans: Sequence[FindingSpan]) -> bool:
     """Return whether the spans of any one node add up to `FOR_S`."""
     nodes = {span.node for span in spans}
     return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)
 
 
-def _is_slow_for(spans: Sequence[Span], for_s: int, now_ns: int) -> bool:
+def _is_slow_for(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> bool:
     """Return whether the spans cover `for_s` seconds of the last `2 * for_s`."""
     first_ns = now_ns - 2 * for_s * NS
     periods = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)

@@ -172,7 +172,7 @@ def unresolved_alarm(state: ClusterState) -> Incident | None:
     for incident in state.open_incidents:
         lasting = (span for span in incident.spans if span.is_lasting)
         if any(span.severity is Severity.CRITICAL or span.cause == "silent_quorum" for span in lasting):
-            return None if state.is_disconnected or Evidence(state).valid else incident
+            return None if state.is_disconnected or Evidence(state).valid_observers else incident
     return None
 
 
@@ -212,14 +212,14 @@ def _without_logged_problem(facts: Facts) -> Summary:
     """Logs never prove that the cluster is healthy, because they do not show writes that work."""
     evidence = facts.evidence
     leader = facts.leadership.leader
-    if not evidence.valid:
+    if not evidence.valid_observers:
         return Summary(Health.UNKNOWN, "Unknown", "The logs do not show the state of any member at this time.")
     if leader is None:
         text = "An election is in progress." if facts.leadership.exists is False else "The logs show no leader."
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
 
     detail = f"{leader} is leader."
-    nodes_without_log = [node for node in facts.members if node not in evidence.valid]
+    nodes_without_log = [node for node in facts.members if node not in evidence.valid_observers]
     if nodes_without_log:
         detail += f" There is no log of {members_text(nodes_without_log)} for this time."
     return Summary(Health.UNKNOWN, "No fault logged", f"{detail} {facts.writes.text}")
@@ -236,7 +236,7 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
         return text if observer.is_tunnel_in_doubt else f"{text} It may be starting, or at its limit of open files."
 
     last_ns = observer.freshness.last_status_ns
-    if observer.connection.phase is Phase.LIVE and last_ns is not None and node not in evidence.valid:
+    if observer.connection.phase is Phase.LIVE and last_ns is not None and node not in evidence.valid_observers:
         return f"{node} has not responded for {age_text(evidence.now_ns - last_ns)}."
 
     is_first_attempt = observer.connection.phase is Phase.CONNECTING and not observer.connection.epoch
@@ -253,7 +253,7 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
     if any(not loss.value.node and not loss.value.is_confirmed for loss in state.data_losses):
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Summary(Health.UNKNOWN, "Data may be lost", text)
-    if not evidence.valid:
+    if not evidence.valid_observers:
         is_late = any(observer.is_late for observer in state.observers.values())
         text = "The link is slow, so messages arrive late." if is_late else f"No {state.server} is reporting."
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
@@ -291,7 +291,7 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
 
 def _without_leader(facts: Facts) -> Summary:
     """A single gateway shows the role of its node, even if that does not name the leader."""
-    node, observer = next(iter(facts.evidence.valid.items()))
+    node, observer = next(iter(facts.evidence.valid_observers.items()))
     named_leader = facts.evidence.leader_of(node)
     if facts.writes.writes in (Writes.WORKING, Writes.SLOW):
         text = "The reports do not name the leader."  # only a leader can have committed these writes
@@ -323,7 +323,7 @@ def _unknown_members_text(members: Sequence[MemberHealth], evidence: Evidence, t
         return members[0].reason.text
 
     # Of a follower in the leader's term, it is only unknown whether the leader gets its responses.
-    observers = evidence.valid
+    observers = evidence.valid_observers
     in_term = {node for node, observer in observers.items() if term in (None, observer.report.present_term)}
     followers = [member.id for member in members if member.role is Role.FOLLOWER and member.id in in_term]
     others = [node for node in nodes if node not in followers]

@@ -23,7 +23,7 @@ _SIMULATED: Final = "simulated\t"
 """This is the prefix of a simulated member's name. A real name has no control characters."""
 
 
-class Checked(NamedTuple):
+class IdentityCheck(NamedTuple):
     """The state and the observer before a reading is applied, the reading, and the events of the check."""
 
     state: ClusterState
@@ -34,7 +34,7 @@ class Checked(NamedTuple):
 
 def check_cluster(
     state: ClusterState, before: ObserverState, reading: Reading[Any], observation: Observation
-) -> Checked:
+) -> IdentityCheck:
     """Drop the report of a server of another cluster, or forget the known cluster if the other one takes its place.
 
     Args:
@@ -48,7 +48,7 @@ def check_cluster(
         state = _forget_cluster(state, simulated)
         before = _blank(before)
 
-    checked = Checked(state, before, reading)
+    checked = IdentityCheck(state, before, reading)
     if reading.report.cluster_id:
         checked = _by_cluster_id(checked, observation)
     elif reading.frame is not None and reading.report.status is not before.report.status:
@@ -60,7 +60,7 @@ def check_cluster(
     return checked._replace(reading=replace(reading, report=report))
 
 
-def _by_cluster_id(checked: Checked, observation: Observation) -> Checked:
+def _by_cluster_id(checked: IdentityCheck, observation: Observation) -> IdentityCheck:
     """The cluster is the one that has responded first, since the monitor connects to all its members by itself."""
     state, before, reading, _events = checked
     cluster_ids = set()
@@ -78,7 +78,7 @@ def _by_cluster_id(checked: Checked, observation: Observation) -> Checked:
     return checked._replace(observer=_with_other_cluster(before, other_cluster))
 
 
-def _by_members(checked: Checked, observation: Observation, *, is_simulated: bool) -> Checked:
+def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulated: bool) -> IdentityCheck:
     state, before, reading, events = checked
     if is_simulated and not before.is_simulated and _was_real(state):
         state = replace(state, mixes_simulation=True)
@@ -89,9 +89,9 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
     our_lists = _our_lists(state)
     our_members = frozenset[str]().union(*our_lists.values())
     if not its_members and reading.report.node not in state.members:
-        return Checked(state, before, reading, events)  # a missing list proves nothing
+        return IdentityCheck(state, before, reading, events)  # a missing list proves nothing
     if not its_members or not our_members or its_members & our_members:
-        return Checked(state, _with_other_cluster(before, None), reading, events)
+        return IdentityCheck(state, _with_other_cluster(before, None), reading, events)
 
     # The gateway lists none of our members. The group with more gateways, or else with more members, is the cluster.
     was_ours = our_lists.pop(before.name, None) is not None
@@ -104,14 +104,14 @@ def _by_members(checked: Checked, observation: Observation, *, is_simulated: boo
     if our_lists and (len(its_group) + 1, len(its_members)) <= (len(our_lists), len(our_members)):
         other = Sourced("\n".join(sorted(its_members)), observation)
         is_same = before.other_cluster is not None and before.other_cluster.value == other.value
-        return Checked(state, before if is_same else _with_other_cluster(before, other), reading, events)
+        return IdentityCheck(state, before if is_same else _with_other_cluster(before, other), reading, events)
 
     # In the first seconds, the order of the responses is chance. `continuation.py` compares with the last run.
     is_news = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
     if is_news and not is_simulated:
         members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
         events = (inferred("unknown_members", "", OtherCluster(members), observation, before=None),)
-    return _switch_cluster(Checked(state, before, reading, events), our_lists, its_group, observation)
+    return _switch_cluster(IdentityCheck(state, before, reading, events), our_lists, its_group, observation)
 
 
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
@@ -130,8 +130,11 @@ def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
 
 
 def _switch_cluster(
-    checked: Checked, old: Mapping[str, frozenset[str]], new: Mapping[str, ObserverState], observation: Observation
-) -> Checked:
+    checked: IdentityCheck,
+    old: Mapping[str, frozenset[str]],
+    new: Mapping[str, ObserverState],
+    observation: Observation,
+) -> IdentityCheck:
     """Make the `new` gateways the cluster, and the `old` ones, given by their member lists, another one."""
     state, before, reading, events = checked
     changed = dict(new)
@@ -143,7 +146,7 @@ def _switch_cluster(
     blank = replace(_blank(before), report=MemberReport(), other_cluster=None)
     report = MemberReport(reading.report.node, members=reading.report.members)
     state = replace(_forget_cluster(state, changed), leaderships=())  # its leader was not elected in place of ours
-    return Checked(state, blank, replace(reading, report=report), events)
+    return IdentityCheck(state, blank, replace(reading, report=report), events)
 
 
 def _listed(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:

@@ -40,7 +40,7 @@ def is_calm(state: ClusterState, evidence: Evidence) -> bool:
     settled_ns = state.now_ns - ELECTION_NS
     return (
         are_writes_steady
-        and len(evidence.valid) == len(state.observers)
+        and len(evidence.valid_observers) == len(state.observers)
         and len(evidence.voters) == len(state.members)  # a learner is soon due for promotion
         and all(spans[-1].since_ns < settled_ns for spans in state.role_spans.values())
         and all(contact.silent_ns < BLOCKED_NS for contact in evidence.contacts(health.leader).values())
@@ -95,7 +95,7 @@ def stands(state: ClusterState) -> bool:
     if state.outdated is Outdated.VERDICT:
         return False
 
-    wrote_ns = state.now_ns if state.health.writes is Writes.IDLE else state.writes.rises[-1].at_ns
+    wrote_ns = state.now_ns if state.health.writes is Writes.IDLE else state.writes.advances[-1].at_ns
     for observer in state.observers.values():
         age_ns = state.now_ns - min(wrote_ns, observer.freshness.last_status_ns or 0)
         is_on_time = 0 <= age_ns <= observer.capabilities.status_period_ns + JITTER_NS
@@ -134,7 +134,7 @@ def _with_latest_evidence(health: ClusterHealth, evidence: Evidence) -> ClusterH
 
     def renewed(reason: Reason) -> Reason:
         contact = contacts.get(reason.about)
-        observer = evidence.valid.get(reason.about)
+        observer = evidence.valid_observers.get(reason.about)
         if reason.evidence is None or (contact is not None and reason.evidence == contact.observation):
             return reason
         return replace(reason, evidence=evidence.latest_report if observer is None else observer.report.last_report)

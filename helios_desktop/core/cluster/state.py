@@ -16,7 +16,7 @@ from msgspec import Struct, field
 from helios_desktop.core.model.event import Event, Gap, LatencyRise
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
-from helios_desktop.core.model.incident import Incident, Outage, Span
+from helios_desktop.core.model.incident import FindingSpan, Incident, Outage
 from helios_desktop.core.model.observation import (
     HELIOS_SOURCE,
     RECEIVING,
@@ -462,7 +462,7 @@ class PendingEvent(Struct, frozen=True, gc=False):
     missing: str = ""
 
 
-class Rise(Struct, frozen=True, gc=False):
+class Advance(Struct, frozen=True, gc=False):
     """One observed increase of `MemberStatus.progress`, which proves that writes were applied.
 
     Attributes:
@@ -483,7 +483,7 @@ class WriteHistory(Struct, frozen=True, gc=False):
 
     Attributes:
         highest: The highest `MemberStatus.progress` of any member, with the status that showed it first.
-        rises: The last increases of `highest`, oldest first.
+        advances: The last increases of `highest`, oldest first. Checkpoints store them as "rises".
         since_ns: The start of the period in which the monitor would have seen every write.
         led_ns: The last time at which a leader is proved to have had a majority.
         slowed_ns: The start of the recent period of slow writes; 0 if there is none.
@@ -491,7 +491,7 @@ class WriteHistory(Struct, frozen=True, gc=False):
     """
 
     highest: Sourced[int] | None = None
-    rises: tuple[Rise, ...] = ()
+    advances: tuple[Advance, ...] = field(default=(), name="rises")
     since_ns: EpochNs = 0
     led_ns: EpochNs = 0
     slowed_ns: EpochNs = 0
@@ -618,7 +618,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     data_losses: tuple[Sourced[DataLoss], ...] = ()
     open_incidents: tuple[Incident, ...] = ()
     resolved_ns: EpochNs = 0
-    recent_findings: tuple[Span, ...] = ()
+    recent_findings: tuple[FindingSpan, ...] = ()
     last_tick: Observation | None = None
     logged_until_ns: EpochNs | None = None
     late_ns: EpochNs = 0

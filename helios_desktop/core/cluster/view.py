@@ -363,8 +363,12 @@ def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
     if leader and leader.report.restart and evidence.now_ns - leader.report.restart.at_ns <= leader.valid_ns:
         return True
 
-    witnesses = [leader] if leader is not None and leader.node in evidence.valid else evidence.valid.values()
-    for observer in witnesses:
+    reporters = (
+        [leader]
+        if leader is not None and leader.node in evidence.valid_observers
+        else evidence.valid_observers.values()
+    )
+    for observer in reporters:
         for status in observer.report.statuses:
             if status.role is Role.UNKNOWN or evidence.now_ns - status.at_ns > 2 * observer.valid_ns:
                 continue

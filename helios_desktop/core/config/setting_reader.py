@@ -18,14 +18,14 @@ _MAX_DEPTH: Final = 3
 _COMMENT_WIDTH: Final = 110
 
 
-class Mistake(Struct, frozen=True, order=True):
-    """A mistake in the file: its line, counted from 1, and a sentence."""
+class ConfigProblem(Struct, frozen=True, order=True):
+    """A problem in the file: its line, counted from 1, and a sentence."""
 
     line: int
     reason: str
 
 
-def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
+def read_settings(text: str, root: type[S]) -> tuple[S, tuple[ConfigProblem, ...]]:
     """Parse a settings file. Invalid content raises no exception.
 
     Args:
@@ -33,11 +33,11 @@ def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
         root: The struct of the whole file, with one field per section.
 
     Returns:
-        The settings, with the default in place of each wrong value, and the mistakes.
+        The settings, with the default in place of each wrong value, and the problems.
     """
-    data, mistakes = _parse_valid_lines(text)
+    data, problems = _parse_valid_lines(text)
     try:
-        return msgspec.convert(data, root), tuple(mistakes)
+        return msgspec.convert(data, root), tuple(problems)
     except msgspec.ValidationError:
         valid: dict[str, Any] = {}
     for path, value in _values(data):
@@ -47,8 +47,8 @@ def read_settings(text: str, root: type[S]) -> tuple[S, tuple[Mistake, ...]]:
                 table = table.setdefault(name, {})
             table[path[-1]] = value
         else:
-            mistakes.append(_mistake(path, text, root))
-    return msgspec.convert(valid, root), tuple(sorted(set(mistakes)))
+            problems.append(_problem(path, text, root))
+    return msgspec.convert(valid, root), tuple(sorted(set(problems)))
 
 
 def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
@@ -89,16 +89,16 @@ def _comment(text: str) -> list[str]:
     return [f"# {line}" for line in textwrap.wrap(text, _COMMENT_WIDTH, break_long_words=False, break_on_hyphens=False)]
 
 
-def _parse_valid_lines(text: str) -> tuple[dict[str, Any], list[Mistake]]:
+def _parse_valid_lines(text: str) -> tuple[dict[str, Any], list[ConfigProblem]]:
     """Parse the text without the lines that are not TOML. If there are too many of them, return nothing."""
     lines = text.split("\n")
-    mistakes: list[Mistake] = []
-    while len(mistakes) < _MAX_SYNTAX_ERRORS:
+    problems: list[ConfigProblem] = []
+    while len(problems) < _MAX_SYNTAX_ERRORS:
         try:
-            return parse("\n".join(lines)), mistakes
+            return parse("\n".join(lines)), problems
         except TomlSyntaxError as error:
             first = error.line - 1
-            mistakes.append(Mistake(error.line, str(error)))
+            problems.append(ConfigProblem(error.line, str(error)))
             if not lines[first]:
                 break
             last = first + 1
@@ -106,7 +106,7 @@ def _parse_valid_lines(text: str) -> tuple[dict[str, Any], list[Mistake]]:
             while _is_header(lines[first]) and last < len(lines) and not _is_header(lines[last]):
                 last += 1
             lines[first:last] = [""] * (last - first)
-    return {}, mistakes
+    return {}, problems
 
 
 def _is_header(line: str) -> bool:
@@ -122,7 +122,7 @@ def _values(data: Mapping[str, Any], parent: tuple[str, ...] = ()) -> Iterator[t
             yield (*parent, name), value
 
 
-def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
+def _problem(path: tuple[str, ...], text: str, root: type[Struct]) -> ConfigProblem:
     """Explain why the value at this path is wrong."""
     sections = {section.name: section for section in sections_of(root)}
     section = sections.get(path[0])
@@ -133,12 +133,12 @@ def _mistake(path: tuple[str, ...], text: str, root: type[Struct]) -> Mistake:
     else:
         for setting in section.settings:
             if setting.path == path[: len(setting.path)]:
-                return Mistake(line_of(text, path), f"“{'.'.join(path[1:])}” must be {setting.wanted}.")
+                return ConfigProblem(line_of(text, path), f"“{'.'.join(path[1:])}” must be {setting.wanted}.")
         if len(path) == 1:
-            return Mistake(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
+            return ConfigProblem(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
         unknown = path[:2]
         known = keys[section.name]
     key = unknown[-1]
     owner = next((name for name in keys if key in keys[name]), "")
     reason = f"Unknown key “{key}”; it belongs in the section [{owner}]." if owner else unknown_key(key, known)
-    return Mistake(line_of(text, unknown), reason)
+    return ConfigProblem(line_of(text, unknown), reason)

@@ -1,10 +1,10 @@
-"""`settings.toml`: only the settings that the user changed. People may edit it; a mistake affects only its own line."""
+"""`settings.toml`: only the settings that the user changed. People may edit it; a problem affects only its own line."""
 
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.config.setting_reader import Mistake, example_text, is_valid, read_settings
+from helios_desktop.core.config.setting_reader import ConfigProblem, example_text, is_valid, read_settings
 from helios_desktop.core.config.setting_schema import Setting, settings_of
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.toml_file import (
@@ -38,15 +38,15 @@ class SettingsFile:
     def __init__(self, folder: Path | None = None) -> None:
         self.path = config_path(FILE, folder)
 
-    def read(self) -> tuple[Settings, tuple[Mistake, ...]]:
-        """Read the file, and return the settings and the mistakes in it. Never raises.
+    def read(self) -> tuple[Settings, tuple[ConfigProblem, ...]]:
+        """Read the file, and return the settings and the problems in it. Never raises.
 
-        An invalid value is replaced by its default. An unreadable file gives the defaults and one mistake.
+        An invalid value is replaced by its default. An unreadable file gives the defaults and one problem.
         """
         try:
             text = read_config_text(self.path)
         except FileError as error:
-            return Settings(), (Mistake(error.line, error.reason),)
+            return Settings(), (ConfigProblem(error.line, error.reason),)
         return read_settings(text, Settings)
 
     def put(self, path: tuple[str, ...], value: object) -> None:

@@ -63,7 +63,7 @@ class Measured(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Checked:
+class RangeChecks:
     """The evidence that a time range had no incident.
 
     Attributes:
@@ -90,7 +90,7 @@ def checked_curves(span: RangeNs, source: str) -> list[Curves]:
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
-def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked | None:
+def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> RangeChecks | None:
     """Return the report section that lists what was and was not checked in a time range without incidents.
 
     Args:
@@ -147,7 +147,7 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
         f"{limits} {unmeasured_in_short}".strip(),
     ]
     rows = sorted(measurements.values(), key=lambda measurement: not measurement.limit)
-    return Checked(findings, rows, list(filter(None, unchecked)), list(filter(None, lines)))
+    return RangeChecks(findings, rows, list(filter(None, unchecked)), list(filter(None, lines)))
 
 
 # --- Period, members, leader, writes ----------------------------------------------------------------------------------
@@ -250,8 +250,8 @@ def _leader_text(summary: RangeSummary) -> str:
 
 
 def _writes_text(summary: RangeSummary) -> str:
-    rises = (rise for session in summary.sessions for rise in session.end.writes.rises)
-    last_ns = max((rise.at_ns for rise in rises if rise.at_ns > summary.sessions[0].since_ns), default=None)
+    advances = (advance for session in summary.sessions for advance in session.end.writes.advances)
+    last_ns = max((advance.at_ns for advance in advances if advance.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:
         return SOURCES[summary.end.source].wording.no_writes
 

@@ -21,7 +21,7 @@ from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
-from helios_desktop.core.graphs.periods import Period, SeriesSource, senders_of
+from helios_desktop.core.graphs.periods import GraphPeriod, SeriesSource, senders_of
 from helios_desktop.core.graphs.samples import Samples, usual_value, values_at
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
@@ -100,10 +100,10 @@ class Bar:
     since_ns: EpochNs
 
 
-def _periods(summary: RangeSummary) -> Iterator[Period]:
+def _periods(summary: RangeSummary) -> Iterator[GraphPeriod]:
     for part in summary.sessions:
         incidents = tuple(row.incident for row in summary.incidents if row.end_ns > part.since_ns)
-        yield Period(
+        yield GraphPeriod(
             since_ns=part.since_ns,
             until_ns=part.until_ns,
             state=structs.replace(part.end, role_spans=part.roles),
@@ -450,7 +450,7 @@ def _graph_row(
         focus_s = during[0] / NS - half_column_s, during[1] / NS + half_column_s
 
     state = ClusterState()
-    period = Period(*span, state, series={line.key: curve.extremes() for line, curve in lines}, incidents=())
+    period = GraphPeriod(*span, state, series={line.key: curve.extremes() for line, curve in lines}, incidents=())
     row = GraphRow(replace(definition, lines=lambda _keys, _state: [line for line, _curve in lines]))
     row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
     return row

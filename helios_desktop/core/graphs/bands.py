@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
@@ -42,7 +42,7 @@ class Band(NamedTuple):
         return what if outage.ended_ns is None else what + outage.for_text
 
 
-def bands(periods: Sequence[Period], since_ns: EpochNs, until_ns: EpochNs) -> list[Band]:
+def bands(periods: Sequence[GraphPeriod], since_ns: EpochNs, until_ns: EpochNs) -> list[Band]:
     """Return the bands that overlap a time range, unsorted and not clipped to the range.
 
     Args:
@@ -55,13 +55,13 @@ def bands(periods: Sequence[Period], since_ns: EpochNs, until_ns: EpochNs) -> li
     return [band for band in all_bands if band.until_ns >= max(since_ns, band.since_ns) and band.since_ns < until_ns]
 
 
-def bands_between(periods: Sequence[Period]) -> list[Band]:
+def bands_between(periods: Sequence[GraphPeriod]) -> list[Band]:
     """Return the times between successive periods in which the cluster was not monitored, oldest first."""
     between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
     return [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
 
 
-def _bands_of(period: Period) -> Iterator[Band]:
+def _bands_of(period: GraphPeriod) -> Iterator[Band]:
     state = period.state
     first_ns = period.since_ns
     last_ns = period.until_ns

@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands_between
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
-from helios_desktop.core.graphs.periods import Period, sender_at, senders_of, series_keys
+from helios_desktop.core.graphs.periods import GraphPeriod, sender_at, senders_of, series_keys
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
     SAME_TIME_S,
@@ -67,7 +67,7 @@ class VisibleData(NamedTuple):
         selected_state: The state at the selected time, if a time is selected and was read.
     """
 
-    periods: Sequence[Period]
+    periods: Sequence[GraphPeriod]
     scale: TimeScale
     now_ns: int
     state: ClusterState
@@ -537,7 +537,7 @@ def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state
     return f"on all {noun}" if len(values) >= total else f"on {len(values)} {noun}"
 
 
-def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:
+def visible_off_spans(periods: Sequence[GraphPeriod], topic: Topic, scale: TimeScale) -> list[Gap]:
     """Return the visible intervals in which the monitor was not subscribed to `topic`.
 
     An interval that is still open in the last period has `until_ns=None`. In an earlier period, an open interval
@@ -558,7 +558,7 @@ def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale)
     return list(spans_by_start.values())
 
 
-def samples_of(periods: Sequence[Period], key: SeriesKey) -> Sampled:
+def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> Sampled:
     """Return the samples of a series in all periods, which are oldest first. No value outlasts its period."""
     parts = []
     for number, period in enumerate(periods):

@@ -22,7 +22,7 @@ class SeriesSource(Protocol):
         """Return the samples of a series; None if the key is unknown."""
 
 
-class Period(NamedTuple):
+class GraphPeriod(NamedTuple):
     """The data that graphs need for one stretch of time, from memory or from one recorded run.
 
     Attributes:
@@ -40,7 +40,7 @@ class Period(NamedTuple):
     is_reduced: bool = False
 
 
-def series_keys(periods: Iterable[Period]) -> set[SeriesKey]:
+def series_keys(periods: Iterable[GraphPeriod]) -> set[SeriesKey]:
     """Return the keys of the series that any of the periods has."""
     return {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping
 

@@ -19,7 +19,7 @@ from helios_desktop.core.cluster.history.series_store import (
 )
 from helios_desktop.core.cluster.ingest.interval_means import mean_text
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.reader import JournalReader, RunRow, SampleRow
@@ -64,7 +64,7 @@ def start_of(series: SeriesStore, default_ns: EpochNs) -> EpochNs:
     return int(math.nextafter(first_s, 0) * NS)
 
 
-def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) -> Period:
+def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) -> GraphPeriod:
     """Return what a monitor or a replay knows without its file.
 
     Args:
@@ -76,10 +76,10 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
     log = source.log
     logged_incidents = (log[number].body for number in log.select(_INCIDENTS, log.first))
     incidents = _latest_versions((*logged_incidents, *state.open_incidents))
-    return Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
+    return GraphPeriod(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
 
 
-def combined(recorded: Sequence[Period], memory: Period) -> list[Period]:
+def combined(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[GraphPeriod]:
     """Return the periods from a file, oldest first, up to the period in memory, and then that period."""
     periods = [memory]
     for period in reversed(recorded):
@@ -151,7 +151,7 @@ def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
     )
 
 
-def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[Period]:
+def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[GraphPeriod]:
     """Read one period per run in a time range, oldest first. Raises as `JournalReader` does.
 
     Beyond `MAX_BYTES`, only the extremes of the older samples are kept.
@@ -161,7 +161,7 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
         since_ns: The start of the range.
         until_ns: The end of the range, which is excluded.
     """
-    periods: list[Period] = []
+    periods: list[GraphPeriod] = []
     room = MAX_BYTES
     # The newest samples are read first, so that the older ones are reduced if there is no room for all.
     for part in reversed(list(recorded_runs(reader, since_ns, until_ns))):
@@ -173,7 +173,7 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
         incidents = deque((event.body for _number, event in events), maxlen=_MAX_INCIDENTS)
         roles = all_roles(reader, part.run, part.since_ns, part.state)
         periods.append(
-            Period(
+            GraphPeriod(
                 since_ns=part.since_ns,
                 until_ns=part.until_ns,
                 state=replace(part.state, role_spans=roles),

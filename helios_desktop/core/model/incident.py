@@ -307,7 +307,7 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return self.kind.partition(":")[0]
 
 
-class Span(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_defaults=True):
+class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_defaults=True):
     """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster).
 
     Attributes:
@@ -474,7 +474,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     # What was observed. It is only ever added to.
     active_ns: EpochNs = 0
     """The last time at which a span or an outage was open."""
-    spans: Annotated[tuple[Span, ...], Meta(max_length=MAX_SPANS)] = ()
+    spans: Annotated[tuple[FindingSpan, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
     """The periods without writes, oldest first. Each outage belongs to only one incident."""
     withdrawn_outages: tuple[Outage, ...] = ()
@@ -553,13 +553,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.upheld_spans)])
 
     @property
-    def upheld_spans(self) -> tuple[Span, ...]:
+    def upheld_spans(self) -> tuple[FindingSpan, ...]:
         """The spans, without the alarms about `withdrawn_outages`."""
         if not self.withdrawn_outages:
             return self.spans
         periods = [(outage.began_ns.earliest, outage.ended_ns or 0) for outage in self.withdrawn_outages]
 
-        def is_withdrawn(span: Span) -> bool:
+        def is_withdrawn(span: FindingSpan) -> bool:
             return span.cause == "silent_quorum" and any(since <= span.found_ns <= until for since, until in periods)
 
         return tuple(span for span in self.spans if not is_withdrawn(span))
@@ -630,7 +630,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
         Args:
             found_ns: When the incident's rules last fired. If `over_ns` is None, this time is used instead, minus the
-                time for which the rules keep firing after a fault (`Span.lingers_ns`).
+                time for which the rules keep firing after a fault (`FindingSpan.lingers_ns`).
         """
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)

@@ -21,8 +21,8 @@ from helios_desktop.core.sources.check_results import (
     CheckStep,
     Outcome,
     RunStep,
+    StepConclusion,
     Steps,
-    Verdict,
     failed,
     note,
     ok,
@@ -100,7 +100,7 @@ async def prepare_steps(
         yield steps
 
 
-async def try_address(address: Address) -> Verdict:
+async def try_address(address: Address) -> StepConclusion:
     """Check that the host resolves and accepts a connection, which is closed again.
 
     Returns:
@@ -127,7 +127,7 @@ async def try_address(address: Address) -> Verdict:
     return ok(f"{address.host} is {peer[0]}; port {address.port} is open.")
 
 
-async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
+async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
     """Open a TLS connection, check the server's certificate, and close the connection.
 
     Args:
@@ -164,7 +164,7 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
     return _about_certificate(f"{version} with a trusted certificate", certificate, now_ns)
 
 
-async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> Verdict:
+async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
     """Connect to a server to check that it accepts the client certificate, or needs none.
 
     Args:
@@ -280,7 +280,7 @@ class GatewayChecks:
         self._status_s = status_s
         self._watch_s = watch_s
 
-    async def try_login(self) -> Verdict:
+    async def try_login(self) -> StepConclusion:
         """Start the session, and return the verdict of its login. Call it before the other steps.
 
         The verdict is a failure if the login fails, or takes longer than `CONNECTED_WITHIN_S`. Only `try_socket` shows
@@ -309,7 +309,7 @@ class GatewayChecks:
             return note(text, "Get a new token, or sign in with a username.")
         return ok(f"Using the given token (JWT), valid for {age_text(expires_ns - now_ns)}.")
 
-    async def try_socket(self) -> Verdict:
+    async def try_socket(self) -> StepConclusion:
         """Wait up to `CONNECTED_WITHIN_S` for the session to open its WebSocket. Call `try_login` first to start it.
 
         A connection error or a timeout is returned as a failed verdict, and is not raised.
@@ -319,7 +319,7 @@ class GatewayChecks:
             return ok("WebSocket open.")
         return failed(session.failure or Failure(Cause.TIMEOUT))
 
-    async def try_status(self) -> Verdict:
+    async def try_status(self) -> StepConclusion:
         """Wait up to the constructor's `status_s` for a status on the WebSocket. Call it after `try_socket`.
 
         Returns:
@@ -341,7 +341,7 @@ class GatewayChecks:
             cause = Cause.STATUS_BY_REST
         return failed(session.failure or Failure(cause, session.last_error))
 
-    async def try_protocol(self) -> Verdict:
+    async def try_protocol(self) -> StepConclusion:
         """Return a successful verdict that names the kind of gateway. Call it after `try_status`."""
         capabilities = self._session.observer.capabilities
         if not capabilities.pushes_changes:
@@ -350,7 +350,7 @@ class GatewayChecks:
             return ok("Documented API; all message types are pushed, and numbered.")
         return ok("Documented API; all message types are pushed.")
 
-    async def try_clock(self) -> Verdict:
+    async def try_clock(self) -> StepConclusion:
         """Wait up to `PONG_WITHIN_S` for the first reply to a ping. Call it after `try_socket`.
 
         Returns:
@@ -370,7 +370,7 @@ class GatewayChecks:
             return ok(text)
         return note(text, "Synchronise both clocks with NTP, or expect times to differ.")
 
-    async def try_message_types(self) -> Verdict:
+    async def try_message_types(self) -> StepConclusion:
         """Wait `watch_s` seconds, and report how many messages of each type arrived. Warn if the connection fails."""
         session = self._session
         if self._watch_s <= 0:
@@ -403,7 +403,7 @@ class MemberChecks:
         self._session = session
         self._status_s = status_s
 
-    async def try_status(self) -> Verdict:
+    async def try_status(self) -> StepConclusion:
         """Start the session, and wait up to the constructor's `status_s` for a status. Call it before the other steps.
 
         Over SSH, a failure can take up to `REASON_WITHIN_S` longer, to find the reason in the member's log.
@@ -429,11 +429,11 @@ class MemberChecks:
         within_s = min(REASON_WITHIN_S, self._status_s)
         if may_have_reason and await session.wait_for(lambda: session.observer.report.conditions, within_s):
             text = " ".join(condition.text for condition in session.observer.report.conditions)
-            return Verdict(Outcome.FAILED, text, WAY_OUT_ADVICE, Cause.TIMEOUT)
+            return StepConclusion(Outcome.FAILED, text, WAY_OUT_ADVICE, Cause.TIMEOUT)
         if report.status is None and report.timed_out is not None:
             text = f"The {observer.server} is running, but its status timed out."
             advice = "Check its disk, and whether it is being defragmented."
-            return Verdict(Outcome.FAILED, text, advice, Cause.TIMEOUT)
+            return StepConclusion(Outcome.FAILED, text, advice, Cause.TIMEOUT)
         if report.status is None:
             return _failed(session.failure or Failure(Cause.TIMEOUT), address)
 
@@ -442,7 +442,7 @@ class MemberChecks:
         problems = [finding.text for finding in state.health.findings if finding.level is not Health.HEALTHY]
         return note(text, " ".join(problems)) if problems else ok(text)
 
-    async def try_members(self) -> Verdict:
+    async def try_members(self) -> StepConclusion:
         """Return a verdict that lists the members; a warning if the server sent no list. Call it after `try_status`."""
         report = self._session.observer.report
         if report.members is None:
@@ -455,7 +455,7 @@ class MemberChecks:
             text += " This check does not show whether the others are up."
         return ok(text)
 
-    async def try_metrics(self) -> Verdict:
+    async def try_metrics(self) -> StepConclusion:
         """Wait up to `METRICS_WITHIN_S` for the member's first metrics. If none arrive, the verdict is a warning."""
         session = self._session
         if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
@@ -483,11 +483,11 @@ def _status_text(observer: ObserverState) -> str:
     return f"{observer.node} is {status.value.role} in term {status.value.term}."
 
 
-def _failed(failure: Failure, address: Address) -> Verdict:
+def _failed(failure: Failure, address: Address) -> StepConclusion:
     return failed(failure, server=LIVE_SOURCES[address.source].reader.capabilities.server)
 
 
-def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> Verdict:
+def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> StepConclusion:
     if certificate is None:
         return ok(f"{result}.")
 

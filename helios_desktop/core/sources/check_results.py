@@ -64,7 +64,7 @@ class Outcome(StrEnum):
     NOTE = "note"  # a warning: the other steps can still succeed
 
 
-class Verdict(Struct, frozen=True):
+class StepConclusion(Struct, frozen=True):
     """The result of one step, without its name and duration. It contains no secret.
 
     Attributes:
@@ -118,17 +118,19 @@ class CheckResult(Struct, frozen=True):
     reason: str = ""
 
 
-def ok(text: str, brief: str = "") -> Verdict:
+def ok(text: str, brief: str = "") -> StepConclusion:
     """Return the verdict of a successful step: the finding as a sentence (`text`) and in a word or two (`brief`)."""
-    return Verdict(Outcome.OK, text, brief=brief)
+    return StepConclusion(Outcome.OK, text, brief=brief)
 
 
-def skipped(text: str) -> Verdict:
+def skipped(text: str) -> StepConclusion:
     """Return the finding of a step that was skipped; `text` says why."""
-    return Verdict(Outcome.SKIPPED, text)
+    return StepConclusion(Outcome.SKIPPED, text)
 
 
-def note(text: str, advice: str = "", cause: Cause = Cause.NONE, diagnosis: Diagnosis = Diagnosis.NONE) -> Verdict:
+def note(
+    text: str, advice: str = "", cause: Cause = Cause.NONE, diagnosis: Diagnosis = Diagnosis.NONE
+) -> StepConclusion:
     """Return the verdict of a step that ends with a warning. Later steps still run.
 
     Args:
@@ -137,13 +139,13 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE, diagnosis: Diag
         cause: The connection problem behind the warning, if any.
         diagnosis: A refinement of `cause`, if any.
     """
-    return Verdict(Outcome.NOTE, text, advice, cause, diagnosis=diagnosis)
+    return StepConclusion(Outcome.NOTE, text, advice, cause, diagnosis=diagnosis)
 
 
-def failed(failure: Failure, server: str = SERVER) -> Verdict:
+def failed(failure: Failure, server: str = SERVER) -> StepConclusion:
     """Return the verdict of a failed step. `server` is the noun for the other end in its texts, such as "member"."""
     message = failure.message(server)
-    return Verdict(
+    return StepConclusion(
         Outcome.FAILED,
         message.summary,
         message.next_step,
@@ -159,7 +161,7 @@ def step_name(step: CheckStep) -> str:
     return _NAMES[step]
 
 
-RunStep = Callable[[], Awaitable[Verdict]]
+RunStep = Callable[[], Awaitable[StepConclusion]]
 
 
 Steps = Mapping[CheckStep, RunStep]

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Final, Protocol, runtime_checkable
 
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.sources.check_results import CheckStep, Steps, Verdict
+from helios_desktop.core.sources.check_results import CheckStep, StepConclusion, Steps
 from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
@@ -349,6 +349,6 @@ class MemberSource(LiveSource):
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]
     ssh_check_steps: Callable[[Endpoint], AbstractAsyncContextManager[Steps]]
     keep_logins: Callable[[Endpoint], AbstractAsyncContextManager[None]]
-    check_ssh: Callable[[], Verdict]
+    check_ssh: Callable[[], StepConclusion]
     local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]]
     read_past: Callable[[Sequence[Endpoint], EpochNs, OnProgress], Awaitable[FileContents]]

@@ -46,7 +46,7 @@ class EtcdAdviser(Adviser):
         now_ns = evidence.now_ns
         due_ns = evidence.paced(_METRICS_DUE_NS)
         settled_observers = {}
-        for node, observer in evidence.valid.items():
+        for node, observer in evidence.valid_observers.items():
             since_ns = max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0)
             if now_ns - since_ns >= due_ns:
                 settled_observers[node] = observer
@@ -61,7 +61,7 @@ class EtcdAdviser(Adviser):
         ]
         if unmeasured:
             sentences.append(f"No metrics from {members_text(unmeasured)}. {text}")
-            sentences += dict.fromkeys(self.missing_metrics(evidence.valid[node]) for node in unmeasured)
+            sentences += dict.fromkeys(self.missing_metrics(evidence.valid_observers[node]) for node in unmeasured)
 
         unobserved = [
             node
@@ -70,7 +70,7 @@ class EtcdAdviser(Adviser):
         ]
         if unobserved:
             names = members_text(unobserved)
-            step = "Add" if any(map(_uses_ssh, evidence.valid.values())) else "Connect with ssh://, or add"
+            step = "Add" if any(map(_uses_ssh, evidence.valid_observers.values())) else "Connect with ssh://, or add"
             sentences.append(f"This machine has no connection to {names}. {step} an address for each.")
         return " ".join(sentences)
 

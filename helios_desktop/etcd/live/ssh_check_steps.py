@@ -10,8 +10,8 @@ from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
     CheckStep,
     RunStep,
+    StepConclusion,
     Steps,
-    Verdict,
     failed,
     note,
     ok,
@@ -28,7 +28,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
     """Yield the steps. The login stays until the end, so that the steps of etcd share it."""
     route = SshRoute(endpoint)
 
-    async def log_in() -> Verdict:
+    async def log_in() -> StepConclusion:
         machine = await route.log_in()
         text = f"Logged in to {machine.name} as {machine.user}."
         if route.own_failure is None:
@@ -36,11 +36,11 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         message = route.own_failure.message(MEMBER)
         return note(f"{text} The member's own machine failed: {message.summary}", message.next_step)
 
-    async def try_sudo() -> Verdict:
+    async def try_sudo() -> StepConclusion:
         await route.prepare()
         return ok("It works." if route.prepared_site().needs_sudo else "Not needed.")
 
-    async def find_layout() -> Verdict:
+    async def find_layout() -> StepConclusion:
         try:
             address = await route.locate()
         except CallError as error:
@@ -60,7 +60,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         await route.close()
 
 
-async def _with_reason(failure: Failure, route: SshRoute) -> Verdict:
+async def _with_reason(failure: Failure, route: SshRoute) -> StepConclusion:
     """Return the failure, and why the member does not start if its log shows that."""
     verdict = failed(failure, server=MEMBER)
     with suppress(CallError):
@@ -75,7 +75,7 @@ async def _with_reason(failure: Failure, route: SshRoute) -> Verdict:
 
 
 def _catching(run: RunStep) -> RunStep:
-    async def run_and_catch() -> Verdict:
+    async def run_and_catch() -> StepConclusion:
         try:
             return await run()
         except CallError as error:

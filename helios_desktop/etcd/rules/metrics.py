@@ -68,7 +68,9 @@ def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measu
 def find_alarm(facts: Facts, kind: str) -> Sourced[Alarm] | None:
     """Return an alarm of this kind. A member that is cut off does not learn that one was raised or disarmed."""
     reports = (
-        observer.report for node, observer in facts.evidence.valid.items() if facts.evidence.status(node) is not None
+        observer.report
+        for node, observer in facts.evidence.valid_observers.items()
+        if facts.evidence.status(node) is not None
     )
     statuses = [report.status for report in reports if report.status is not None]
     latest = max(statuses, key=lambda status: (status.value.applied_index or 0, status.at_ns), default=None)

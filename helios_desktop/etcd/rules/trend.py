@@ -6,21 +6,21 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.report import Usage
 
-_PARTS: Final = 3  # our choice: the fewest parts that distinguish a steady rise from a single step
+_PARTS: Final = 3  # our choice: the fewest parts that distinguish a steady growth from a single step
 
 
-class SteadyRise(NamedTuple):
-    """A steady rise from one sample to another. `per_ns` is its lowest rate."""
+class SteadyGrowth(NamedTuple):
+    """A steady growth from one sample to another. `per_ns` is its lowest rate."""
 
     first: Usage
     last: Usage
     per_ns: float
 
 
-def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyRise | None:
-    """Return the rise in the last `span_ns`, if both the lowest and the highest value rose from each third to the next.
+def steady_growth(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyGrowth | None:
+    """Return the growth in the last `span_ns`, if the lowest and the highest value rose from each third to the next.
 
-    Returns None if the values did not rise, or if not all of that time is known.
+    Returns None if the values did not grow, or if not all of that time is known.
     """
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None
@@ -41,4 +41,4 @@ def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], sp
         for extreme in (min, max)
         for (before, before_ns), (after, after_ns) in pairwise(map(extreme, parts))
     )
-    return SteadyRise(samples[0], samples[-1], per_ns) if per_ns > 0 else None
+    return SteadyGrowth(samples[0], samples[-1], per_ns) if per_ns > 0 else None

@@ -4,7 +4,7 @@ import re
 import subprocess
 from typing import Final
 
-from helios_desktop.core.sources.check_results import Verdict, note, ok
+from helios_desktop.core.sources.check_results import StepConclusion, note, ok
 from helios_desktop.core.system.system_libraries import install_command, package_here
 from helios_desktop.etcd.failures import INSTEAD_OF_SSH
 from helios_system.portable import IS_WINDOWS
@@ -15,7 +15,7 @@ _MIN_OPENSSH: Final = (8, 4)
 """This is the first version with SSH_ASKPASS_REQUIRE."""
 
 
-def check_ssh() -> Verdict:
+def check_ssh() -> StepConclusion:
     """Run `ssh -V`, and say whether that version is enough."""
     if IS_WINDOWS:
         return note("ssh:// is not available on Windows.", INSTEAD_OF_SSH)

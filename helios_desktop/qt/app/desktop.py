@@ -233,8 +233,8 @@ def _show_start_error(window: MainWindow, error: Exception) -> None:
 
 def _limits(settings: LiveSettings) -> RetentionLimits:
     """Return the retention limits. The threads that write journals call this."""
-    current, mistakes = settings.read
-    return retention_limits(current.recording, is_valid=not mistakes)
+    current, problems = settings.read
+    return retention_limits(current.recording, is_valid=not problems)
 
 
 async def _open_request(request: OpenRequest, program: Program, host: WindowHost) -> None:

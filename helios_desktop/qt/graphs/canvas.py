@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import LATENCY, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
-from helios_desktop.core.graphs.periods import Period, series_keys
+from helios_desktop.core.graphs.periods import GraphPeriod, series_keys
 from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
@@ -479,7 +479,7 @@ class GraphCanvas(QWidget):
         if text != self.accessibleDescription() and not is_being_read:
             self.setAccessibleDescription(text)
 
-    def _visible_data(self, periods: Sequence[Period], follower: str | None) -> VisibleData:
+    def _visible_data(self, periods: Sequence[GraphPeriod], follower: str | None) -> VisibleData:
         view = self.view
         outage_text = ""
         if view.is_present and view.health.writes is Writes.STOPPED:
@@ -500,7 +500,7 @@ class GraphCanvas(QWidget):
             selected_state=self._selected_state,
         )
 
-    def _style_of(self, periods: Sequence[Period]) -> GraphStyle:
+    def _style_of(self, periods: Sequence[GraphPeriod]) -> GraphStyle:
         view = self.view
         scale = self.scale
 

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.query import combined, period_in_memory, read_periods, start_of
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.reader import JournalReader
@@ -40,7 +40,7 @@ class SampleLoader:
         self._path: Path | None = None
         self._range = (0, 0)
 
-        self.periods: Sequence[Period] = ()
+        self.periods: Sequence[GraphPeriod] = ()
         self.is_loading = False
         self.first_ns: int | None = None
         """When the recording begins, as soon as that is known."""
@@ -63,7 +63,7 @@ class SampleLoader:
         self._path = None
         self.first_ns = None
 
-    def request(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[Period]:
+    def request(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[GraphPeriod]:
         """Start to load what is missing in the visible range, and return the known periods, oldest first.
 
         Args:

@@ -1,4 +1,4 @@
-"""Opens the dialog for settings, and reports mistakes in their file."""
+"""Opens the dialog for settings, and reports problems in their file."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 
 class SettingsController(QObject):
-    """Opens the settings dialog, which is created when it is first needed, and reports mistakes in the file.
+    """Opens the settings dialog, which is created when it is first needed, and reports problems in the file.
 
     Args:
         settings: The user's settings.
         window: The parent of the dialog.
         tasks: Runs the test of the alerts.
         names_for: Given the path of a setting that is a table, returns its possible keys with their titles.
-        show_error: Shows the mistakes in the settings file. Called with "" once they are corrected.
+        show_error: Shows the problems in the settings file. Called with "" once they are corrected.
     """
 
     opening = Signal()
@@ -64,7 +64,7 @@ class SettingsController(QObject):
             ),
         )
 
-    def show_mistakes(self) -> None:
+    def show_problems(self) -> None:
         """Pass the settings file's errors to `show_error`, or "" once they are fixed. Call it after each change."""
         problem = self._settings.problem
         if problem or self._reported_problem:

@@ -116,7 +116,7 @@ class SettingsDialog(ModalDialog):
         self._names_for = names_for
         self._footers = footers or {}
         self.rows: dict[tuple[str, ...], SettingRow] = {}
-        self.mistakes = make_note(kind="problem")
+        self.problems = make_note(kind="problem")
         self.open_file = make_button(f"Open {settings.file.path.name}", self._open_file)
         self._build()
         self._show()
@@ -126,9 +126,9 @@ class SettingsDialog(ModalDialog):
         for row in self.rows.values():
             row.show_value(row.setting.of(self._settings.current))
         path = self._settings.file.path
-        lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in self._settings.mistakes]
-        show_text(self.mistakes, "\n".join((f"{path} contains errors:", *lines)) if lines else "")
-        self.mistakes.setVisible(bool(lines))
+        lines = [f"Line {problem.line}: {problem.reason}" for problem in self._settings.problems]
+        show_text(self.problems, "\n".join((f"{path} contains errors:", *lines)) if lines else "")
+        self.problems.setVisible(bool(lines))
 
     def _open_file(self) -> None:
         path = self._settings.file.path
@@ -141,8 +141,8 @@ class SettingsDialog(ModalDialog):
             if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path))):
                 problem = f"Cannot open {path}: no program is set for this file type. Open it in an editor."
         if problem:
-            show_text(self.mistakes, problem)
-            self.mistakes.show()
+            show_text(self.problems, problem)
+            self.problems.show()
 
     def _build(self) -> None:
         content = QWidget()
@@ -152,7 +152,7 @@ class SettingsDialog(ModalDialog):
             self._add(section, column)
         column.addStretch(1)
         self.body.setContentsMargins(PADDING, PADDING, 0, 0)
-        self.body.addWidget(self.mistakes)
+        self.body.addWidget(self.problems)
         self.body.addWidget(scroll_area(content), 1)
         self.open_file.setToolTip(str(self._settings.file.path))
         hint = make_label("Changes apply immediately", kind="dim")

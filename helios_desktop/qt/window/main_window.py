@@ -244,7 +244,7 @@ class MainWindow(QMainWindow):
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
         if not self.panels.has_focus_on_data:
             self._central.setFocus()
-        self.settings_controller.show_mistakes()
+        self.settings_controller.show_problems()
 
     def _follow_navigator(self) -> None:
         page: QWidget
@@ -384,7 +384,7 @@ class MainWindow(QMainWindow):
     def _connect_signals(self) -> None:
         self.appearance.changed.connect(self._apply_appearance)
         self.appearance.failed.connect(self.show_error)
-        self._host.settings.changed.connect(self.settings_controller.show_mistakes)
+        self._host.settings.changed.connect(self.settings_controller.show_problems)
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
 
         navigator = self.view.navigator

@@ -114,9 +114,9 @@ def _read_file(file: Path) -> tuple[Config, str]:
         text = read_config_text(file, must_exist=True)
     except FileError as error:
         raise ConfigError(str(error)) from None
-    config, mistakes = read_settings(text, Config)
-    if mistakes:
-        raise ConfigError(f"{file}, line {mistakes[0].line}: {mistakes[0].reason}")
+    config, problems = read_settings(text, Config)
+    if problems:
+        raise ConfigError(f"{file}, line {problems[0].line}: {problems[0].reason}")
     for path, setting in settings_of(Config).items():
         if setting.is_path and setting.of(config):
             config = with_value(config, path, str(file.parent / setting.of(config)))

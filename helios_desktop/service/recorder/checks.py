@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.alerts.conditions import is_reporting
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, assess, is_state_old
-from helios_desktop.core.config.setting_reader import Mistake
+from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Health, Writes
@@ -58,15 +58,15 @@ def why_not_recording(status: RecordingStatus | None, now_ns: EpochNs) -> str:
     return "" if status.is_recording else STARTING
 
 
-def why_not_delivering(failures: Sequence[str], mistakes: Sequence[Mistake]) -> str:
+def why_not_delivering(failures: Sequence[str], problems: Sequence[ConfigProblem]) -> str:
     """Return why alerts may not be delivered; "" if there is no problem.
 
     Args:
         failures: The notifier's current problems, as sentences.
-        mistakes: The errors in the settings file. Every error counts, because a misspelled key or section may have been
+        problems: The errors in the settings file. Every error counts, because a misspelled key or section may have been
             meant as the webhook.
     """
-    if not mistakes:
+    if not problems:
         return " ".join(failures)
-    where = f" in line {mistakes[0].line}" if mistakes[0].line else ""
+    where = f" in line {problems[0].line}" if problems[0].line else ""
     return " ".join([*failures, f"settings.toml has an error{where}, so alerts may be off. The log has the details."])

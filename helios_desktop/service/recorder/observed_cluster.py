@@ -19,7 +19,7 @@ from helios_desktop.core.cluster.history.series_store import split_samples
 from helios_desktop.core.cluster.ingest.present_values import present_latency
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
-from helios_desktop.core.config.setting_reader import Mistake
+from helios_desktop.core.config.setting_reader import ConfigProblem
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
@@ -78,20 +78,20 @@ from helios_system.tasks import FIRST_PAUSE_S, MAX_PAUSE_S, Tasks, keep_running
 _log = logging.getLogger(__name__)
 
 
-def read_alert_settings(file: SettingsFile) -> tuple[AlertSettings, Sequence[Mistake]]:
-    """Read the settings file, and return its alert settings and its mistakes. Mistakes are logged, not raised."""
-    settings, mistakes = file.read()
-    for mistake in mistakes:
-        _log.warning("%s, line %s: %s", file.path, mistake.line, mistake.reason)
-    return settings.alerts, mistakes
+def read_alert_settings(file: SettingsFile) -> tuple[AlertSettings, Sequence[ConfigProblem]]:
+    """Read the settings file, and return its alert settings and its problems. Problems are logged, not raised."""
+    settings, problems = file.read()
+    for problem in problems:
+        _log.warning("%s, line %s: %s", file.path, problem.line, problem.reason)
+    return settings.alerts, problems
 
 
 def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsFile) -> None:
-    """Give the clusters the alert settings that the file has now, unless it has a mistake."""
-    settings, mistakes = file.read()
-    if mistakes:
-        mistake = mistakes[0]
-        _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, mistake.line, mistake.reason)
+    """Give the clusters the alert settings that the file has now, unless it has a problem."""
+    settings, problems = file.read()
+    if problems:
+        problem = problems[0]
+        _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, problem.line, problem.reason)
         return
     for cluster in clusters:
         cluster.use_alert_settings(settings.alerts)
@@ -169,7 +169,7 @@ class ObservedCluster:
         self.last_tick_s = math.inf
         self._has_failed = False
         self._unstable_until_s = -math.inf
-        self._mistakes: Sequence[Mistake] = ()
+        self._config_problems: Sequence[ConfigProblem] = ()
         self._alerting: ClusterAlerting | None = None
 
     # Watching
@@ -236,15 +236,15 @@ class ObservedCluster:
             await idle_tasks.close()
             await self._overview.close()
 
-    def use_alert_settings(self, settings: AlertSettings, mistakes: Sequence[Mistake] = ()) -> None:
+    def use_alert_settings(self, settings: AlertSettings, problems: Sequence[ConfigProblem] = ()) -> None:
         """Send alerts according to these settings from now on.
 
         Args:
             settings: The new alert settings.
-            mistakes: The errors in the settings file, which `readiness` reports. They replace the earlier errors.
+            problems: The errors in the settings file, which `readiness` reports. They replace the earlier errors.
         """
         self.alert_settings = settings
-        self._mistakes = mistakes
+        self._config_problems = problems
 
     # What the gateway serves
 
@@ -371,7 +371,7 @@ class ObservedCluster:
         checks = {
             Check.OBSERVING: why_not_observing(state, monitor.now_ns()),
             Check.RECORDING: why_not_recording(monitor.recording, state.now_ns),
-            Check.DELIVERING: why_not_delivering(notifier.problems, self._mistakes),
+            Check.DELIVERING: why_not_delivering(notifier.problems, self._config_problems),
         }
         if self._has_failed or time.monotonic() < self._unstable_until_s:
             problem = "Internal error. The log has the details."
@@ -435,8 +435,8 @@ class ObservedCluster:
         return observers_by_node(self._monitor.state.observers.values()).get(node)
 
     def _limits(self) -> RetentionLimits:
-        settings, mistakes = self._settings.read()
-        return retention_limits(settings.recording, is_valid=not mistakes)
+        settings, problems = self._settings.read()
+        return retention_limits(settings.recording, is_valid=not problems)
 
     # Following the monitor, and notifying the listeners
 

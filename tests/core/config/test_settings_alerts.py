@@ -59,6 +59,6 @@ def test_repr_contains_neither_the_webhook_nor_the_command() -> None:
 
 @pytest.mark.parametrize("url", ["chat.example.com/hooks/KEY", "ftp://chat.example.com", "https:///KEY", "https://a b"])
 def test_webhook_must_be_a_web_address(url: str) -> None:
-    settings, (mistake,) = read_settings(f'[alerts]\nwebhook = "{url}"', Settings)
+    settings, (problem,) = read_settings(f'[alerts]\nwebhook = "{url}"', Settings)
     assert settings == Settings()
-    assert "https://chat.example.com/hooks/KEY" in mistake.reason
+    assert "https://chat.example.com/hooks/KEY" in problem.reason

@@ -1,4 +1,4 @@
-"""The settings file: edited by people and by the program, and with mistakes."""
+"""The settings file: edited by people and by the program, and with problems."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -36,7 +36,7 @@ def write(folder: Path, text: str) -> SettingsFile:
     return SettingsFile(folder)
 
 
-def mistakes_in(text: str) -> list[tuple[int, str]]:
+def problems_in(text: str) -> list[tuple[int, str]]:
     return [(setting.line, setting.reason) for setting in read_settings(text, Settings)[1]]
 
 
@@ -66,11 +66,11 @@ def test_a_missing_file_has_default_settings(tmp_path: Path) -> None:
 
 
 def test_a_file_edited_by_hand_is_read(tmp_path: Path) -> None:
-    settings, mistakes = write(tmp_path, BY_HAND).read()
+    settings, problems = write(tmp_path, BY_HAND).read()
     assert settings.window.theme == "dark"
     assert settings.window.times == "local"
     assert settings.recording.keep_days == 90
-    assert not mistakes
+    assert not problems
 
 
 def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
@@ -106,8 +106,8 @@ def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
             lines = setting.as_lines()
             shown = "\n".join(f"# {line}" for line in lines)
             assert shown in text
-            settings, mistakes = read_settings(text.replace(shown, "\n".join(lines)), Settings)
-            assert not mistakes
+            settings, problems = read_settings(text.replace(shown, "\n".join(lines)), Settings)
+            assert not problems
             assert (setting.of(settings) == setting.default) is not bool(setting.example and setting.default == {})
 
 
@@ -124,16 +124,16 @@ def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
         ("[window]\ntheme = dark", 2, "Invalid value: a string needs quotes"),
     ],
 )
-def test_a_mistake_is_reported_with_its_line_and_affects_only_that_line(text: str, line: int, sentence: str) -> None:
+def test_a_problem_is_reported_with_its_line_and_affects_only_that_line(text: str, line: int, sentence: str) -> None:
     whole = text + "\n[recording]\nlargest_gb = 9" if "[recording]" not in text else text + "\nlargest_gb = 9"
-    settings, mistakes = read_settings(whole, Settings)
-    assert [(mistake.line, mistake.reason) for mistake in mistakes] == [(line, sentence)]
+    settings, problems = read_settings(whole, Settings)
+    assert [(problem.line, problem.reason) for problem in problems] == [(line, sentence)]
     assert settings.recording.largest_gb == 9
     assert settings.window.theme == "system"
 
 
 def test_keys_below_an_invalid_header_are_ignored() -> None:
-    assert mistakes_in("[window]\n[record ing\ntheme = 'dark'\n[recording]\nkeep_days = 0") == [
+    assert problems_in("[window]\n[record ing\ntheme = 'dark'\n[recording]\nkeep_days = 0") == [
         (2, "Expected ']' at the end of a table declaration"),
         (5, "“keep_days” must be a whole number from 1 to 3650."),
     ]
@@ -160,9 +160,9 @@ def test_a_file_in_place_of_the_folder_is_reported(tmp_path: Path) -> None:
 
 def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
     (tmp_path / "settings.toml").write_bytes(b"[window]\n# caf\xe9\n")
-    settings, (mistake,) = SettingsFile(tmp_path).read()
+    settings, (problem,) = SettingsFile(tmp_path).read()
     assert settings == Settings()
-    assert mistake.line == 2
+    assert problem.line == 2
 
 
 @pytest.mark.slow
@@ -177,8 +177,8 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
         for setting, value in changes:
             text = with_setting(text, setting, value)
             wanted[setting.path] = value
-            read, mistakes = read_settings(text, Settings)
-            assert not mistakes
+            read, problems = read_settings(text, Settings)
+            assert not problems
             assert all(element.of(read) == wanted.get(element.path, element.default) for element in ALL)
         lines = iter(text.replace("\r", "").split("\n"))
         assert all(line in lines for line in before.replace("\r", "").removesuffix("\n").split("\n"))
@@ -188,8 +188,8 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
 @given(st.text(alphabet=st.sampled_from(_BAD_SIGNS) | st.characters(codec="utf-8"), max_size=60), CHANGES)
 def test_any_text_is_changed_correctly_or_not_at_all(garbage: str, changes: list[tuple[Setting, Any]]) -> None:
     for text in (garbage, f"[window]\n{garbage}", f"{BY_HAND}\n{garbage}"):
-        _settings, mistakes = read_settings(text, Settings)
-        assert all(1 <= mistake.line <= text.count("\n") + 1 and mistake.reason for mistake in mistakes)
+        _settings, problems = read_settings(text, Settings)
+        assert all(1 <= problem.line <= text.count("\n") + 1 and problem.reason for problem in problems)
         for setting, value in changes:
             with suppress(EditError):
                 text = with_setting(text, setting, value)  # noqa: PLW2901 - it goes on from there
@@ -200,7 +200,7 @@ def test_any_text_is_changed_correctly_or_not_at_all(garbage: str, changes: list
     ("text", "line"), [("a = 1\nb = " + "9" * 5000 + "\nc = 3", 2), ("a = 1\n\nb = " + "[" * 5000, 3), ("a = '''\n", 1)]
 )
 def test_limits_of_python_are_reported_with_their_line(text: str, line: int) -> None:
-    assert line in [at for at, _sentence in mistakes_in(text)]
+    assert line in [at for at, _sentence in problems_in(text)]
 
 
 def test_each_setting_has_a_title_and_an_example() -> None:
@@ -234,8 +234,8 @@ def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
     ]
     with ThreadPoolExecutor() as programs:
         list(programs.map(lambda change: SettingsFile(tmp_path).put(*change), changes))
-    settings, mistakes = SettingsFile(tmp_path).read()
-    assert not mistakes
+    settings, problems = SettingsFile(tmp_path).read()
+    assert not problems
     assert settings.window.theme == "dark"
     assert settings.window.times == "utc"
     assert settings.window.reopen is False
@@ -243,6 +243,6 @@ def test_concurrent_changes_lose_no_setting(tmp_path: Path) -> None:
 
 
 def test_a_removed_setting_is_reported_and_the_others_apply(tmp_path: Path) -> None:
-    settings, (mistake,) = write(tmp_path, '[window]\nreduce_motion = true\ntheme = "dark"\n').read()
+    settings, (problem,) = write(tmp_path, '[window]\nreduce_motion = true\ntheme = "dark"\n').read()
     assert settings.window.theme == "dark"
-    assert mistake.line == 2
+    assert problem.line == 2

@@ -12,15 +12,15 @@ from helios_desktop.core.cluster.history.series import Series, SeriesKey
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import (
+    Advance,
     BlindSpan,
     ClusterState,
     LeadershipSpan,
     ObserverState,
-    Rise,
     RoleSpan,
     WriteHistory,
 )
-from helios_desktop.core.export.report_checks import Checked, what_was_checked
+from helios_desktop.core.export.report_checks import RangeChecks, what_was_checked
 from helios_desktop.core.export.report_graphs import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.journal.manifest import MissingSpan
@@ -114,14 +114,14 @@ STATE = ClusterState(
 SPAN = 100 * NS, 150 * NS
 
 
-def checked(state: ClusterState, curves: Sequence[Curves] = (), missing: Sequence[MissingSpan] = ()) -> Checked:
+def checked(state: ClusterState, curves: Sequence[Curves] = (), missing: Sequence[MissingSpan] = ()) -> RangeChecks:
     part = RecordedPart(*SPAN, ClusterState(), state, roles=state.role_spans)
     found = what_was_checked(RangeSummary([part], missing, ()), curves)
     assert found is not None
     return found
 
 
-def said(found: Checked, topic: str) -> str:
+def said(found: RangeChecks, topic: str) -> str:
     return " ".join(dict(found.findings)[topic].split())
 
 
@@ -159,7 +159,7 @@ def test_only_an_unbroken_term_rules_out_an_election(spans: tuple[LeadershipSpan
 
 
 def test_times_without_writes_and_with_only_logs_are_named() -> None:
-    writes = WriteHistory(rises=tuple(Rise(1, 0, at_s * NS) for at_s in (90, 115, 130)))
+    writes = WriteHistory(advances=tuple(Advance(1, 0, at_s * NS) for at_s in (90, 115, 130)))
     observer = three_live().observer("node1")
     observer = replace(observer, freshness=replace(observer.freshness, last_status_ns=148 * NS))
     state = replace(STATE, writes=writes, observers={"node1": observer, "down": ObserverState("down")})

@@ -3,7 +3,7 @@
 from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_at, leadership_intervals
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan
 from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
@@ -23,7 +23,7 @@ def test_leader_does_not_lead_during_an_outage_and_repeated_trouble_is_one_part(
     led = LeadershipSpan("a", 1, 0, 13), LeadershipSpan("b", 2, 17)
     outage = Outage(TimeBounds(8, 11), 14, 17, is_leaderless=True)
     state = ClusterState(now_ns=40, role_spans={"a": roles}, leaderships=led, outages=(outage,))
-    periods = [Period(0, 40, state, {}, ())]
+    periods = [GraphPeriod(0, 40, state, {}, ())]
     assert [part[:4] for part in member_lanes(periods, leader_lane(periods, 0), 0)["a"]] == [
         ("leader", 0, 11, "leader"),
         ("unknown", 11, 13, "unknown"),
@@ -51,7 +51,7 @@ def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
         },
     )
     unrelated = incident_of("member_lists_differ", ["node2"], 35, 90)
-    periods = [Period(10, 100, state, {}, (stop, unrelated))]
+    periods = [GraphPeriod(10, 100, state, {}, (stop, unrelated))]
     leads = leader_lane(periods, 20)
     assert [(lead.leader, lead.since_ns) for lead in leads] == [("node1", 10), (None, 50), ("node1", 60), (None, 90)]
     assert [lead.until_ns for lead in leads] == [50, 60, 90, 100]

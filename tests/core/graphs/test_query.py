@@ -25,7 +25,7 @@ from helios_desktop.core.export.report_reading import read_range
 from helios_desktop.core.graphs import query
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.query import (
     combined,
     message_of,
@@ -78,7 +78,7 @@ def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dic
     return rates
 
 
-def graph_of(periods: Sequence[Period], scale: TimeScale, now_ns: int) -> GraphRow:
+def graph_of(periods: Sequence[GraphPeriod], scale: TimeScale, now_ns: int) -> GraphRow:
     graph = GraphRow(next(shown for shown in standard_graphs() if shown.key == COMMIT_RATE))
     focus_s = scale.since_ns / NS, scale.until_ns / NS
     graph.update(VisibleData(periods, scale, now_ns, periods[-1].state, focus_s=focus_s))

@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import GraphDefinition, metric_graphs, standard_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData, visible_off_spans
 from helios_desktop.core.graphs.overview import graph_overview
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
@@ -47,7 +47,7 @@ def data(*lines: str, kind: SeriesKind = "lag", **fields: Any) -> VisibleData:
         for n, line in enumerate(lines, 1)
     }
     state = fields.pop("state", ClusterState())
-    return VisibleData([Period(0, 160 * NS, state, series, ())], SCALE, 160 * NS, state)._replace(**fields)
+    return VisibleData([GraphPeriod(0, 160 * NS, state, series, ())], SCALE, 160 * NS, state)._replace(**fields)
 
 
 def off(*spans_s: tuple[int, int | None]) -> ClusterState:
@@ -172,8 +172,8 @@ def test_gap_is_marked_unless_something_explains_it() -> None:
 
 def test_subscription_is_off_no_longer_than_its_run() -> None:
     periods = [
-        Period(0, 120 * NS, off((10, 20), (90, None)), {}, ()),
-        Period(130 * NS, 200 * NS, off((140, 150), (170, None)), {}, ()),
+        GraphPeriod(0, 120 * NS, off((10, 20), (90, None)), {}, ()),
+        GraphPeriod(130 * NS, 200 * NS, off((140, 150), (170, None)), {}, ()),
     ]
     assert tuple(visible_off_spans(periods, Topic.STATUS, SCALE)) == off((90, 120), (140, 150)).off_spans
 

@@ -10,7 +10,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.incident import Certainty, Span
+from helios_desktop.core.model.incident import Certainty, FindingSpan
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight
@@ -105,7 +105,9 @@ def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
 
 
 def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
-    span = Span(cause="partitioned", node="node2", is_lost=True, since_ns=0, until_ns=NOW * NS, found_ns=0, last_ns=0)
+    span = FindingSpan(
+        cause="partitioned", node="node2", is_lost=True, since_ns=0, until_ns=NOW * NS, found_ns=0, last_ns=0
+    )
     stop = fault("stopped", "node3", *AROUND, is_probable=True, severity=Severity.NOTICE)
     _leader, cut, stopped = told(fault("partitioned", "node2", *AROUND, spans=(span,)), stop).health.members.values()
     assert cut.reachability == Reachability.PARTITIONED
@@ -153,8 +155,8 @@ def test_doubts_count_only_the_time_range() -> None:
     assert between(40, 50) == ""
 
 
-def lost_span(cause: str, node: str, since_s: int, until_s: int) -> Span:
-    return Span(
+def lost_span(cause: str, node: str, since_s: int, until_s: int) -> FindingSpan:
+    return FindingSpan(
         cause=cause, node=node, is_lost=True, since_ns=since_s * NS, until_ns=until_s * NS, found_ns=0, last_ns=0
     )
 
@@ -173,7 +175,7 @@ def loss(cause: str, node: str) -> Row:
         (lost_span("stopped", "a", 25, 30), False),
     ],
 )
-def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span: Span, is_lost: bool) -> None:
+def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span: FindingSpan, is_lost: bool) -> None:
     assert fault("partitioned", "a", 20, 30, spans=(span,)).is_loss is is_lost
 
 

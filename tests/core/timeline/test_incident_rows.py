@@ -22,7 +22,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.incident import Certainty, Ending, Fault, Incident, Outage, Span, Votes
+from helios_desktop.core.model.incident import Certainty, Ending, Fault, FindingSpan, Incident, Outage, Votes
 from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.context import Context
@@ -41,7 +41,7 @@ def fault(node: str = "a", since_s: int = 100, until_s: int | None = 120, cause:
 
 def incident(*faults: Fault, outage: Outage | None = None, **more: Any) -> Incident:
     spans = tuple(
-        Span(
+        FindingSpan(
             cause=own.cause,
             node=own.node,
             is_lost=True,

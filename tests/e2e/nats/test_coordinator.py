@@ -63,7 +63,7 @@ class Recorders:
         """Wait until two watch and one alerts. Return all, beginning with that one and the other watcher."""
 
         def duties(cluster: SharedCluster) -> int:
-            return cluster.readiness().is_alerting + cluster.readiness().is_watched + cluster.standing().has_data
+            return cluster.readiness().is_alerting + cluster.readiness().is_watched + cluster.watch_quality().has_data
 
         await until(lambda: sorted(filter(None, map(duties, self.tasks))) == [2, 3])
         return sorted(self.tasks, key=duties, reverse=True)

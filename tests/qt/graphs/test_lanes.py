@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan, assess
 from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.lanes import Part
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.health import MemberHealth, Reachability
@@ -47,7 +47,7 @@ def lanes_of(turns: Sequence[tuple[int, int]], end_s: int, outages: tuple[Outage
     }
     state = ClusterState(leaderships=led, role_spans=roles, outages=outages, now_ns=end_s * NS)
     lanes = Lanes()
-    lanes.update([Period(0, end_s * NS, state, SeriesStore(), ())], assess(state), TimeScale(0, end_s * NS, WIDTH))
+    lanes.update([GraphPeriod(0, end_s * NS, state, SeriesStore(), ())], assess(state), TimeScale(0, end_s * NS, WIDTH))
     return lanes
 
 
@@ -90,7 +90,7 @@ def spans(*roles: tuple[float, Role | None]) -> tuple[RoleSpan, ...]:
 def lanes_in(state: ClusterState, *incidents: Incident) -> Lanes:
     """Return the lanes for the first 1 000 of 1 200 seconds."""
     lanes = Lanes()
-    lanes.update([Period(0, 1_200 * NS, state, SeriesStore(), incidents)], state.health, SCALE)
+    lanes.update([GraphPeriod(0, 1_200 * NS, state, SeriesStore(), incidents)], state.health, SCALE)
     return lanes
 
 

@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import LAG, GraphLine, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
@@ -58,7 +58,9 @@ def graph_of(lines: Sequence[GraphLine], peaks: Sequence[float], pointed_ns: int
         for shown, peak in zip(lines, peaks, strict=True)
     }
     graph.update(
-        VisibleData([Period(0, SCALE.until_ns, state, series, ())], SCALE, SCALE.until_ns, state, pointed_ns=pointed_ns)
+        VisibleData(
+            [GraphPeriod(0, SCALE.until_ns, state, series, ())], SCALE, SCALE.until_ns, state, pointed_ns=pointed_ns
+        )
     )
     return PlacedGraph(graph, QRectF(), STYLE._replace(colours=COLOURS))
 

@@ -18,7 +18,7 @@ from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.overview import graph_overview
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health
@@ -349,7 +349,7 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Fa
     loader = SampleLoader(Tasks(), lambda: None)
     now_ns = live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
-    replayed = Period(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
+    replayed = GraphPeriod(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
     loader.periods = (replayed,)
     loader.is_loading = True
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)

@@ -101,7 +101,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
 
 
 @pytest.mark.slow
-async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
+async def test_an_editor_changes_the_dialog_and_a_problem_is_shown_by_line(
     qapp: QApplication, dialog: SettingsDialog, live: LiveSettings
 ) -> None:
     live.watch(live.file.path.with_name("profiles.toml"))
@@ -110,12 +110,12 @@ async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
     other = live.file.path.with_suffix(".new")
     other.write_text('[window]\ntheme = "light"\n[recording]\nkeep_days = "many"\n', "utf-8")
     other.replace(live.file.path)
-    await until(dialog.mistakes.isVisible)
+    await until(dialog.problems.isVisible)
     assert segments(dialog, THEME).value == "light"
-    assert "Line 4: “keep_days” must be a whole number" in dialog.mistakes.text()
+    assert "Line 4: “keep_days” must be a whole number" in dialog.problems.text()
     live.file.path.unlink()
     await until(lambda: live.current == Settings())
-    assert not dialog.mistakes.isVisible()
+    assert not dialog.problems.isVisible()
 
 
 def test_write_error_is_shown_and_the_control_is_reverted(dialog: SettingsDialog, live: LiveSettings) -> None:
@@ -134,8 +134,8 @@ def test_the_file_is_written_before_it_is_opened(
     for is_there in (True, False):
         monkeypatch.setattr(QDesktopServices, "openUrl", lambda _url, is_there=is_there: is_there)
         user.scroll_and_click(dialog.open_file)
-        assert dialog.mistakes.isVisible() is not is_there
-    assert str(live.file.path) in dialog.mistakes.text()
+        assert dialog.problems.isVisible() is not is_there
+    assert str(live.file.path) in dialog.problems.text()
     assert live.file.path.read_text("utf-8").startswith("# Changes take effect")
 
 

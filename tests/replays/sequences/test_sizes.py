@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.cluster.incidents.rows import open_rows
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
-from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.timeline.faults import rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
@@ -47,7 +47,7 @@ def assert_no_contradiction(state: ClusterState) -> None:
         assert health.level is Health.CRITICAL, health.text
     if health.writes is Writes.STOPPED:
         assert (
-            bands([Period(0, state.now_ns, state, SeriesStore(), ())], 0, state.now_ns + 1)[-1].outage
+            bands([GraphPeriod(0, state.now_ns, state, SeriesStore(), ())], 0, state.now_ns + 1)[-1].outage
             == state.outages[-1]
         )
         assert state.outages[-1].is_lasting

@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.state import Rise
+from helios_desktop.core.cluster.state import Advance
 from helios_protocol.timestamps import NS, EpochNs
 
 BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
@@ -16,9 +16,9 @@ PAUSE_NS: Final = 9 * NS // 2
 """No busy cluster pauses for this long. We chose one period of a gateway, whose status can come a little early."""
 
 
-def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
-    """Return whether writes came so often until the last of `rises` that a status without one shows a pause."""
-    steps = _steps(evidence, rises)[-3:]
+def is_busy(evidence: Evidence, advances: Sequence[Advance]) -> bool:
+    """Return whether writes came so often until the last of `advances` that a status without one shows a pause."""
+    steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.paced(BUSY_GAP_NS)
     late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
     if len(steps) < 3 or any(took_ns > late_ns for took_ns, _writes in steps):
@@ -28,24 +28,24 @@ def is_busy(evidence: Evidence, rises: Sequence[Rise]) -> bool:
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
     """Return whether the cluster was busy until about this time or later."""
-    rises = evidence.state.writes.rises
-    return is_busy(evidence, rises) and at_ns - rises[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
+    advances = evidence.state.writes.advances
+    return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
 
 
 def usual_pause_ns(evidence: Evidence) -> int:
     """Return the longest of the last pauses between writes, without idle times; 0 if there are too few."""
-    gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.rises)]
+    gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.advances)]
     if len(gaps_ns) < 3:
         return 0
     return max((gap_ns for gap_ns in gaps_ns if gap_ns <= MAX_GAP_NS), default=0)
 
 
-def _steps(evidence: Evidence, rises: Sequence[Rise]) -> list[tuple[int, int]]:
-    """Return the time and the writes from each rise to the next. An outage says nothing about the clients."""
-    ends_ns = sorted(outage.ended_ns for outage in evidence.state.outages[-len(rises) :] if outage.ended_ns)
+def _steps(evidence: Evidence, advances: Sequence[Advance]) -> list[tuple[int, int]]:
+    """Return the time and the writes from each advance to the next. An outage says nothing about the clients."""
+    ends_ns = sorted(outage.ended_ns for outage in evidence.state.outages[-len(advances) :] if outage.ended_ns)
     return [
         (after.at_ns - before.at_ns, after.progress - before.progress)
-        for before, after in pairwise(rises)
+        for before, after in pairwise(advances)
         if bisect(ends_ns, after.at_ns) <= bisect(ends_ns, before.at_ns)
     ]
 
@@ -56,7 +56,7 @@ def is_commit_overdue(evidence: Evidence) -> bool:
     Only the members that are furthest ahead count, because the index of one that is cut off stands still anyway.
     """
     highest = evidence.state.writes.highest
-    observers = evidence.valid.values()
+    observers = evidence.valid_observers.values()
     statuses = [observer.report.statuses[-1] for observer in observers if observer.report.statuses]
     if highest is None or not statuses:
         return False
@@ -64,17 +64,17 @@ def is_commit_overdue(evidence: Evidence) -> bool:
 
     usual_ns = usual_pause_ns(evidence)
     period_ns = evidence.capabilities.status_period_ns
-    is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.rises)
+    is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.advances)
     max_pause_ns = evidence.paced(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS
     return latest.at_ns - highest.at_ns > max_pause_ns
 
 
 def have_commits_ended(evidence: Evidence) -> bool:
     """Return whether the cluster was busy, and its next commit is overdue. Its clients can also have paused."""
-    return is_busy(evidence, evidence.state.writes.rises) and is_commit_overdue(evidence)
+    return is_busy(evidence, evidence.state.writes.advances) and is_commit_overdue(evidence)
 
 
 def has_committed_since(evidence: Evidence, since_ns: EpochNs) -> bool:
     """Return whether something was certainly committed after `since_ns`."""
-    rises = evidence.state.writes.rises
-    return bool(rises) and rises[-1].after_ns > since_ns
+    advances = evidence.state.writes.advances
+    return bool(advances) and advances[-1].after_ns > since_ns

@@ -37,7 +37,7 @@ def peer_links(state: ClusterState) -> list[PeerLink]:
         pair = min(node, peer), max(node, peer)
         works_by_pair[pair] = works and works_by_pair.get(pair, True)
 
-    for node in evidence.valid.keys() & members.keys():
+    for node in evidence.valid_observers.keys() & members.keys():
         for peer, contact in evidence.contacts(node).items():
             if peer not in members or contact.is_lost is None:
                 continue

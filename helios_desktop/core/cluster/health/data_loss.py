@@ -125,7 +125,7 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
             records.append(record)
             continue
 
-        nodes = [loss.node] if loss.node else evidence.valid
+        nodes = [loss.node] if loss.node else evidence.valid_observers
         statuses = filter(None, map(evidence.status, nodes))
         newer_statuses = [status for status in statuses if status.at_ns > record.at_ns]
         if any(_refutes(status, loss) for status in newer_statuses):

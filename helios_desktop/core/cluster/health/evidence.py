@@ -50,7 +50,7 @@ class Evidence:
         has_peer_reports: Some server has reported which of its peers respond, or is about to.
         duplicates: The ids that two nodes claim.
         observers: The observer of each member by node id, whether its report is valid or not.
-        valid: The entries of `observers` whose last status or role is still current.
+        valid_observers: The entries of `observers` whose last status or role is still current.
         measured: By node id, the reports whose last measurement is current, whether their status is or not.
         voters: The members that vote.
         quorum: How many voters are a majority.
@@ -76,7 +76,7 @@ class Evidence:
         ]
         by_node = observers_by_node(usable_observers, connected_only=True)
         self.observers = {node: by_node[node] for node in state.members if node in by_node}
-        self.valid = {node: observer for node, observer in self.observers.items() if self._is_valid(observer)}
+        self.valid_observers = {node: observer for node, observer in self.observers.items() if self._is_valid(observer)}
 
         dropped = {change.node for change in state.changes if change.kind == "dropped"}
         self.voters = frozenset(node for node, member in state.members.items() if not member.is_learner) - dropped
@@ -96,7 +96,7 @@ class Evidence:
         self.measured = {
             node: observer.report for node, observer in self.observers.items() if self._is_measured(observer)
         }
-        self._statuses = {node: self._current_status(observer) for node, observer in self.valid.items()}
+        self._statuses = {node: self._current_status(observer) for node, observer in self.valid_observers.items()}
         self._missing_links = {node: self._count_missing_links(node) for node in self.measured}
 
     def paced(self, duration_ns: int) -> int:
@@ -148,7 +148,7 @@ class Evidence:
     @property
     def latest_report(self) -> Observation | None:
         """The message with the newest valid status or role of any member."""
-        latest = max(self.valid.values(), key=lambda observer: observer.report.reported_ns, default=None)
+        latest = max(self.valid_observers.values(), key=lambda observer: observer.report.reported_ns, default=None)
         return None if latest is None else latest.report.last_report
 
     def status(self, node: str) -> MemberStatus | None:
@@ -182,7 +182,7 @@ class Evidence:
 
         `node` is a node ID, as in the keys of `ClusterState.members`.
         """
-        if node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE):
+        if node in self.valid_observers and self.valid_observers[node].report.has_role(Role.CANDIDATE):
             return True
         status = self.status(node)
         if status is None or status.has_leader is not False:
@@ -198,7 +198,7 @@ class Evidence:
 
         `node` is the member's id.
         """
-        observer = self.valid.get(node)
+        observer = self.valid_observers.get(node)
         if observer is None or observer.freshness.steady_ns is None:
             return False
         restart = observer.report.restart
@@ -248,7 +248,7 @@ class Evidence:
             The contacts by peer id; empty if the member has no current report of them.
         """
         if node not in self._contacts:
-            observer = self.valid.get(node)
+            observer = self.valid_observers.get(node)
             self._contacts[node] = {} if observer is None else dict(self._find_contacts(observer))
         return self._contacts[node]
 
@@ -373,7 +373,7 @@ class Evidence:
         status = self.status(node)
         contacts = self.contacts(node)
         if status is None or status.role is not Role.LEADER or status.revision is not None:
-            return False  # a revision also rises by entries that were committed long before
+            return False  # a revision also grows by entries that were committed long before
 
         non_followers = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)
         lost_contacts = [contact for contact in non_followers if contact.is_lost]
@@ -382,8 +382,8 @@ class Evidence:
 
         until_ns = lost_contacts[0].observation.received_ns
         since_ns = until_ns - min(contact.silent_ns for contact in lost_contacts) + _LAST_COMMIT_NS
-        rises = (rise for rise in self.state.writes.rises if rise.term == status.term)
-        return any(since_ns <= rise.after_ns and rise.at_ns <= until_ns for rise in rises)
+        advances = (advance for advance in self.state.writes.advances if advance.term == status.term)
+        return any(since_ns <= advance.after_ns and advance.at_ns <= until_ns for advance in advances)
 
     def leader_of(self, node: str) -> str | None:
         """Return the leader that a follower names, or else the member that leads its term; None if there is none.

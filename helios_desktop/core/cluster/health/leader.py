@@ -41,7 +41,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
     to commit is chosen. If it cannot commit but a majority follows in its term, a leader exists, and is named only
     with `gets_no_responses`. Otherwise the followers' reports decide; `exists` is None if they are insufficient.
     """
-    voters = {node: observer for node, observer in evidence.valid.items() if node in evidence.voters}
+    voters = {node: observer for node, observer in evidence.valid_observers.items() if node in evidence.voters}
     leaderless = set(filter(evidence.has_no_leader, voters))
     for claim in _claims(voters, evidence):
         is_deposed = _is_deposed(claim, leaderless, evidence)
@@ -83,15 +83,15 @@ def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Cl
 def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) -> bool:
     """Return whether too many voters have left the claim's term or lost their leader since, or another has led."""
     in_later_term = _count_later(claim.term, evidence)
-    without_leader = sum(evidence.valid[node].report.reported_ns > claim.at_ns for node in leaderless)
+    without_leader = sum(evidence.valid_observers[node].report.reported_ns > claim.at_ns for node in leaderless)
     is_deserted = evidence.lacks_quorum_without(max(in_later_term, without_leader))
     return is_deserted or _is_replaced(claim.node, claim.term, evidence)
 
 
 def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: Evidence) -> bool:
     """Return whether the leader should have had responses from a majority by now."""
-    rises = evidence.state.writes.rises
-    if rises and evidence.now_ns - rises[-1].at_ns <= evidence.cut_off_ns:
+    advances = evidence.state.writes.advances
+    if advances and evidence.now_ns - advances[-1].at_ns <= evidence.cut_off_ns:
         return False  # while a leader commits, a majority responds
 
     # A follower that has just come back had no time to respond.
@@ -157,7 +157,7 @@ def _count_later(term: int, evidence: Evidence) -> int:
 
     Without reports on peers, nothing else would refute that leader once such a voter has fallen silent.
     """
-    observers = evidence.valid if evidence.has_peer_reports else evidence.observers
+    observers = evidence.valid_observers if evidence.has_peer_reports else evidence.observers
     terms = (_term(observer) for node, observer in observers.items() if node in evidence.voters)
     return sum(0 < term < other <= (evidence.state.term or other) for other in terms)
 
@@ -174,7 +174,7 @@ def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
 def _find_named_leader(evidence: Evidence) -> Leadership | None:
     """Return the leader that followers name, unless it denies that or may be lost."""
     leadership: Leadership | None = None
-    for node, observer in evidence.valid.items():
+    for node, observer in evidence.valid_observers.items():
         status = evidence.status(node)
         if status is None or status.leader in (None, node) or status.term != observer.report.present_term:
             continue
@@ -195,7 +195,7 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
     """
     contact = evidence.contacts(follower).get(leader)
     observer = evidence.observers.get(leader)
-    if contact is None or leader in evidence.valid:
+    if contact is None or leader in evidence.valid_observers:
         return True
 
     last_ns = 0
@@ -210,15 +210,15 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
     `reported_ns` is when a follower last reported that the term continues.
     """
     last = evidence.last_leadership
-    if last is None or last.term != term or last.leader in evidence.valid:
+    if last is None or last.term != term or last.leader in evidence.valid_observers:
         return None
 
     observer = evidence.observers.get(last.leader)
-    rises = evidence.state.writes.rises
+    advances = evidence.state.writes.advances
     if observer is not None and observer.freshness.last_status_ns is not None:
         # It may have ended together with its statuses, unless it has committed since, or is still followed much later.
         due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
-        if reported_ns < due_ns + ELECTION_NS and all(rise.after_ns < due_ns for rise in rises):
+        if reported_ns < due_ns + ELECTION_NS and all(advance.after_ns < due_ns for advance in advances):
             return None
     return last.leader if _may_lead(last.leader, term, reported_ns, evidence) else None
 
@@ -229,10 +229,10 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
         return False
 
     observer = evidence.observers.get(leader) or silent_servers(evidence).get(leader)
-    if observer is None or (observer.is_excused and leader not in evidence.valid):
+    if observer is None or (observer.is_excused and leader not in evidence.valid_observers):
         # A follower can go on naming a dead leader for ever.
         return evidence.has_peer_reports or not have_commits_ended(evidence)
-    if leader in evidence.valid:
+    if leader in evidence.valid_observers:
         has_denied = observer.report.has_role(Role.FOLLOWER) and _term(observer) >= (term or 0)
         return observer.report.reported_ns < reported_ns and not (has_denied or _has_resigned(leader, term, evidence))
     if is_reported_stopped(observer):
@@ -240,7 +240,7 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
 
     if not evidence.has_peer_reports:
         # An election that it has won since its last report counts like a commit.
-        terms = filter(None, (other.report.term for other in evidence.valid.values()))
+        terms = filter(None, (other.report.term for other in evidence.valid_observers.values()))
         elected_ns = max((fact.at_ns for fact in terms if _term(observer) < fact.value == term), default=0)
         has_committed = has_committed_since(evidence, _status_missing_ns(observer)) and not is_commit_overdue(evidence)
         return has_committed or evidence.now_ns - elected_ns <= evidence.cut_off_ns
@@ -261,7 +261,7 @@ def _status_missing_ns(observer: ObserverState) -> int:
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
     """Return whether a member has led this term, and has had no leader since. Its followers learn that later."""
     last = evidence.last_leadership
-    role = evidence.valid[leader].report.role
+    role = evidence.valid_observers[leader].report.role
     if last is None or role is None or (last.leader, last.term) != (leader, term):
         return False
     return role.value is Role.CANDIDATE and role.at_ns > last.since_ns
@@ -275,7 +275,7 @@ def settled_since_ns(report: MemberReport) -> EpochNs:
 def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
     """Return whether the member has been a follower in one term for at least `timeout_ns`, an election timeout.
 
-    The observer must have reported a role or a term, as all in `Evidence.valid` have.
+    The observer must have reported a role or a term, as all in `Evidence.valid_observers` have.
     """
     report = observer.report
     return report.has_role(Role.FOLLOWER) and report.reported_ns - settled_since_ns(report) >= timeout_ns

@@ -10,9 +10,9 @@ from helios_desktop.core.cluster.health.commits import is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, settled_since_ns, stopped_voters
+from helios_desktop.core.cluster.health.reporter import find_reporter
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.health.signs import unchanged_statuses
-from helios_desktop.core.cluster.health.witness import find_witness
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import MemberHealth, Reachability, Silence
 from helios_desktop.core.model.observation import Cause, Observation, Phase
@@ -42,14 +42,14 @@ class MemberFacts:
 
     Attributes:
         observer: The member's own server, if the monitor knows it.
-        valid: `observer` if its report is current, otherwise None.
+        valid_observer: `observer` if its report is current, otherwise None.
         report: The last report of `observer`, however old; an empty one if there is none.
         status: Its current status, if any.
         role: The role in its current report.
         last_sign_ns: When the monitor last had a sign of it; None if it never did.
-        witness: The peer whose report shows whether the member responds; "" for none.
-        contact: What the witness reports about the member.
-        is_lost_by_witness: The witness gets no responses from the member.
+        reporter: The peer whose report shows whether the member responds; "" for none.
+        contact: What the reporter says about the member.
+        is_lost_by_reporter: The reporter gets no responses from the member.
         before: The last verdict on the member.
         is_on_its_own: It has sent a status, and no server reports on its peers.
     """
@@ -61,22 +61,22 @@ class MemberFacts:
         self.silent = silent
 
         self.observer = evidence.observers.get(node)
-        self.valid = evidence.valid.get(node)
+        self.valid_observer = evidence.valid_observers.get(node)
         self.report = _NO_REPORT if self.observer is None else self.observer.report
         self.status = evidence.status(node)
-        self.role = self.report.role.value if self.valid and self.report.role else Role.UNKNOWN
+        self.role = self.report.role.value if self.valid_observer and self.report.role else Role.UNKNOWN
         self.last_sign_ns = None if self.observer is None else self.observer.last_sign_ns
         self.is_leader = node == leadership.leader
         self.has_no_leader = evidence.has_no_leader(node)
         self.has_metrics = node in evidence.measured
 
-        self.witness = find_witness(node, evidence, leadership)
-        self.contact = evidence.contacts(self.witness).get(node)
-        self.is_lost_by_witness = self.contact is not None and bool(self.contact.is_lost)
+        self.reporter = find_reporter(node, evidence, leadership)
+        self.contact = evidence.contacts(self.reporter).get(node)
+        self.is_lost_by_reporter = self.contact is not None and bool(self.contact.is_lost)
 
         self.before = evidence.state.health.members.get(node) or MemberHealth(node)
         self.was_partitioned = self.before.reachability is Reachability.PARTITIONED
-        has_sent_status = self.valid is not None and bool(self.report.statuses)
+        has_sent_status = self.valid_observer is not None and bool(self.report.statuses)
         self.is_on_its_own = not evidence.has_peer_reports and has_sent_status
 
     @property
@@ -124,12 +124,12 @@ class MemberFacts:
     @property
     def has_several_followers(self) -> bool:
         """At least two members report that they follow. With only one, either end of the link can be at fault."""
-        return sum(observer.report.has_role(Role.FOLLOWER) for observer in self.evidence.valid.values()) >= 2
+        return sum(observer.report.has_role(Role.FOLLOWER) for observer in self.evidence.valid_observers.values()) >= 2
 
     @property
     def last_write_ns(self) -> int | None:
         """When the last write of the cluster was seen; None if there was none."""
-        return max((rise.at_ns for rise in self.evidence.state.writes.rises), default=None)
+        return max((advance.at_ns for advance in self.evidence.state.writes.advances), default=None)
 
     @property
     def in_term(self) -> str:
@@ -142,38 +142,40 @@ class MemberFacts:
         evidence = self.evidence
         own_term = self.report.term
         term = 0 if own_term is None else own_term.value
-        leader = evidence.valid.get(self.leadership.leader or "")
+        leader = evidence.valid_observers.get(self.leadership.leader or "")
         if leader is not None and term < (self.leadership.term or 0):
             return _role_since_ns(leader.report)
         if own_term is None:
             return math.inf
 
         # Terms begin again in a cluster that came back empty. So only later commits count, in a term that lasts.
-        terms = {observer.report.present_term for observer in evidence.valid.values()}
-        commits = (rise for rise in evidence.state.writes.rises if 0 < term < rise.term and rise.term in terms)
-        return min((rise.at_ns for rise in commits if rise.at_ns >= own_term.at_ns), default=math.inf)
+        terms = {observer.report.present_term for observer in evidence.valid_observers.values()}
+        commits = (
+            advance for advance in evidence.state.writes.advances if 0 < term < advance.term and advance.term in terms
+        )
+        return min((advance.at_ns for advance in commits if advance.at_ns >= own_term.at_ns), default=math.inf)
 
     # It campaigns in vain
 
     @property
     def is_isolated_candidate(self) -> bool:
         """It has stayed a candidate while a majority had a leader."""
-        if self.valid is None or self.role is not Role.CANDIDATE:
+        if self.valid_observer is None or self.role is not Role.CANDIDATE:
             return False
 
         reported_ns = self.report.reported_ns
         has_lasted = reported_ns - _role_since_ns(self.report) >= self.evidence.capabilities.contact_timeout_ns
         # etcd counts all messages, also the requests for votes of a member that receives nothing.
         is_in_contact = self.contact is not None and self.contact.is_lost is False
-        is_responding = is_in_contact and not self.valid.capabilities.is_own_process
-        is_left_out = self._are_others_led(reported_ns) or _has_missed_commits(self.valid, self.evidence)
+        is_responding = is_in_contact and not self.valid_observer.capabilities.is_own_process
+        is_left_out = self._are_others_led(reported_ns) or _has_missed_commits(self.valid_observer, self.evidence)
         return has_lasted and is_left_out and not is_responding
 
     @property
     def isolated_since_ns(self) -> int:
-        """When it became a candidate, or its witness lost it."""
+        """When it became a candidate, or its reporter lost it."""
         since_ns = _role_since_ns(self.report)
-        if self.is_lost_by_witness:
+        if self.is_lost_by_reporter:
             since_ns = min(since_ns, self.contact_lost_ns)
 
         outage = self.evidence.last_outage
@@ -185,8 +187,8 @@ class MemberFacts:
     def _are_others_led(self, reported_ns: int) -> bool:
         """Return whether a majority ended its election so long before a report that the member took no part in it."""
         evidence = self.evidence
-        others = (evidence.voters & evidence.valid.keys()) - {self.node}
-        reports = (evidence.valid[other].report for other in others if not evidence.has_no_leader(other))
+        others = (evidence.voters & evidence.valid_observers.keys()) - {self.node}
+        reports = (evidence.valid_observers[other].report for other in others if not evidence.has_no_leader(other))
         is_majority = sum(settled_since_ns(report) < reported_ns - NS for report in reports) >= evidence.quorum
         return is_majority and bool(self.leadership.exists)
 
@@ -200,38 +202,38 @@ class MemberFacts:
             return evidence.is_cut_off(self.node)
         return {contact.is_lost for contact in evidence.contacts(self.node).values()} == {True}
 
-    # What its witness reports
+    # What its reporter says
 
     @property
     def contact_lost_ns(self) -> int:
-        """Since when the witness has missed its responses; 0 without a witness."""
+        """Since when the reporter has missed its responses; 0 without a reporter."""
         return 0 if self.contact is None else self.contact.observation.received_ns - self.contact.silent_ns
 
     @property
     def is_lost_by_all(self) -> bool:
-        """It responds neither to its witness nor to the monitor."""
-        return self.is_lost_by_witness and self.valid is None
+        """It responds neither to its reporter nor to the monitor."""
+        return self.is_lost_by_reporter and self.valid_observer is None
 
     @property
     def last_seen_ns(self) -> int:
-        """When the monitor or the witness last had a sign of it. A new leader only knows about its own term."""
+        """When the monitor or the reporter last had a sign of it. A new leader only knows about its own term."""
         if self.contact is None or not self.last_sign_ns:
             return self.contact_lost_ns
         return min(self.contact_lost_ns, max(self.last_sign_ns, self.contact.contact_ns or 0))
 
     @property
     def has_gateway_gone_first(self) -> bool:
-        """The monitor lost its gateway long before the witness missed it, so nobody saw when the member failed."""
+        """The monitor lost its gateway long before the reporter missed it, so nobody saw when the member failed."""
         if self.observer is None or self.observer.capabilities.is_own_process:
             return False
         return self.contact_lost_ns - self.last_seen_ns > _REPLACED_WITHIN * self.observer.valid_ns
 
     @property
     def has_run_without_contact(self) -> bool:
-        """It has kept reporting while its witness missed it, and for longer than slowness explains."""
+        """It has kept reporting while its reporter missed it, and for longer than slowness explains."""
         evidence = self.evidence
         contact = self.contact
-        observer = self.valid
+        observer = self.valid_observer
         if contact is None or observer is None or observer.connection.opened_ns is None:
             return False
 
@@ -242,15 +244,17 @@ class MemberFacts:
         return has_run and contact.silent_ns >= evidence.cut_off_ns and not is_back
 
     @property
-    def responds_to_witness(self) -> bool:
-        """It has lately responded to its witness, also since the monitor lost it, and is likely to go on."""
+    def responds_to_reporter(self) -> bool:
+        """It has lately responded to its reporter, also since the monitor lost it, and is likely to go on."""
         evidence = self.evidence
         if self.contact is None:
             return False
 
         responded_ns = self.contact.contact_ns or 0
-        earliest_ns = evidence.now_ns - evidence.valid[self.witness].valid_ns - evidence.paced(_CONTACT_AGE_NS)
-        if self.observer is not None and self.valid is None and not self.has_metrics:
+        earliest_ns = (
+            evidence.now_ns - evidence.valid_observers[self.reporter].valid_ns - evidence.paced(_CONTACT_AGE_NS)
+        )
+        if self.observer is not None and self.valid_observer is None and not self.has_metrics:
             earliest_ns = max(earliest_ns, (self.last_sign_ns or 0) + self.observer.capabilities.status_period_ns)
         if responded_ns < earliest_ns:
             return False
@@ -269,26 +273,26 @@ class MemberFacts:
         """False if its messages can be its last ones, or those of a process that ends again at once."""
         if self.status is not None:
             return bool(self.status.has_leader) and self.status.term == self.leadership.term
-        lacks_link = bool(self.evidence.missing_links(self.witness))
+        lacks_link = bool(self.evidence.missing_links(self.reporter))
         if self.is_refusing:
             # Links are counted only from the third measurement on.
-            return not lacks_link and len(self.evidence.measurements(self.witness)) >= 3
+            return not lacks_link and len(self.evidence.measurements(self.reporter)) >= 3
         return not (self.before.is_lost and lacks_link)
 
     @property
-    def is_witness_leader(self) -> bool:
-        """The witness is the leader, so a member that responds to it follows."""
-        return self.witness == self.leadership.leader
+    def is_reporter_leader(self) -> bool:
+        """The reporter is the leader, so a member that responds to it follows."""
+        return self.reporter == self.leadership.leader
 
     # What its own statuses show, if no server reports on its peers
 
     @cached_property
     def do_statuses_decide(self) -> bool:
         """Its statuses can show that it is left out. A process that has just started or continued needs a moment."""
-        if self.valid is None or not self.is_on_its_own:
+        if self.valid_observer is None or not self.is_on_its_own:
             return False
         settled_ns = self.report.statuses[-1].at_ns - self.evidence.cut_off_ns
-        was_connected = (self.valid.connection.opened_ns or 0) <= settled_ns
+        was_connected = (self.valid_observer.connection.opened_ns or 0) <= settled_ns
         return self.was_partitioned or (was_connected and self.evidence.is_running(self.node, settled_ns))
 
     @property
@@ -323,8 +327,8 @@ class MemberFacts:
         last = self.report.statuses[-1]
         # Some servers pass on a commit only with the next entry.
         due = (last.commit_index or math.inf) + 1
-        rises = self.evidence.state.writes.rises
-        is_behind = any(rise.progress > due and rise.at_ns < last.after_ns - 2 * NS for rise in rises)
+        advances = self.evidence.state.writes.advances
+        is_behind = any(advance.progress > due and advance.at_ns < last.after_ns - 2 * NS for advance in advances)
         return is_behind and bool(self.leadership.exists) and len(self.stuck_statuses) > 1
 
     @property
@@ -361,7 +365,7 @@ class MemberFacts:
             return status is not None and (status.leader, status.term) == (leadership.leader, leadership.term)
 
         # A follower that still gets heartbeats may be unable to send. Only the leader knows, if it reports that.
-        leader = evidence.valid.get(leadership.leader or "")
+        leader = evidence.valid_observers.get(leadership.leader or "")
         is_unchecked = leader is not None and _reports_no_contacts(leader, evidence)
         return is_unchecked and self.agrees_with_leader and not self._is_vote_in_doubt
 
@@ -382,7 +386,7 @@ class MemberFacts:
     @property
     def has_never_started(self) -> bool:
         """The member list says that it has never run, and some member is reporting."""
-        return not self.evidence.state.members[self.node].is_started and bool(self.evidence.valid)
+        return not self.evidence.state.members[self.node].is_started and bool(self.evidence.valid_observers)
 
     @property
     def joined_ns(self) -> int:
@@ -394,8 +398,8 @@ class MemberFacts:
         """The metrics of a peer, if each member with metrics lacks a link for this watched member; otherwise None."""
         if self.observer is None:
             return None
-        witness = _find_link_witness(self.evidence)
-        return None if witness is None else self.evidence.observers[witness].report.measured
+        reporter = _find_link_reporter(self.evidence)
+        return None if reporter is None else self.evidence.observers[reporter].report.measured
 
     @property
     def is_refusing(self) -> bool:
@@ -414,7 +418,7 @@ class MemberFacts:
             return False  # it was added again since
 
         could_peers_tell = self.leadership.exists and evidence.measured
-        is_likely = not (could_peers_tell or observer.is_tunnel_in_doubt) and bool(evidence.valid)
+        is_likely = not (could_peers_tell or observer.is_tunnel_in_doubt) and bool(evidence.valid_observers)
         is_lasting = evidence.now_ns - since_ns > evidence.paced(_PEERS_REPORT_NS)
         return (is_likely and is_lasting) or self.node in refusing_majority(evidence)
 
@@ -435,7 +439,7 @@ class MemberFacts:
         evidence = self.evidence
         has_ended = self.is_refusing and evidence.capabilities.is_own_process
         own_term = self.report.present_term or 0
-        terms = {node: observer.report.present_term or 0 for node, observer in evidence.valid.items()}
+        terms = {node: observer.report.present_term or 0 for node, observer in evidence.valid_observers.items()}
         nodes_ahead = (node for node, term in terms.items() if term > own_term)
         return any(has_ended or not evidence.has_no_leader(node) for node in nodes_ahead)
 
@@ -445,8 +449,8 @@ class MemberFacts:
         evidence = self.evidence
         term = self.report.present_term
         due_ns = (self.last_sign_ns or 0) + evidence.capabilities.status_period_ns
-        rises = evidence.state.writes.rises
-        has_committed = any(rise.term == term and rise.after_ns > due_ns for rise in rises)
+        advances = evidence.state.writes.advances
+        has_committed = any(advance.term == term and advance.after_ns > due_ns for advance in advances)
         return has_committed or is_any_back({self.node: due_ns}, evidence)
 
 
@@ -469,16 +473,16 @@ def _has_missed_commits(observer: ObserverState, evidence: Evidence) -> bool:
 
     Without PreVote, a member that receives nothing deposes each leader before a report can show that leader.
     """
-    standing = unchanged_statuses(observer.report.statuses, "commit_index")
-    candidate_statuses = list(takewhile(lambda status: status.role is Role.CANDIDATE, standing))
+    unchanged = unchanged_statuses(observer.report.statuses, "commit_index")
+    candidate_statuses = list(takewhile(lambda status: status.role is Role.CANDIDATE, unchanged))
     if not candidate_statuses:
         return False
 
     newest = candidate_statuses[0]
     oldest = candidate_statuses[-1]
     return any(
-        oldest.at_ns <= rise.after_ns and NS < newest.after_ns - rise.at_ns <= observer.valid_ns
-        for rise in evidence.state.writes.rises
+        oldest.at_ns <= advance.after_ns and NS < newest.after_ns - advance.at_ns <= observer.valid_ns
+        for advance in evidence.state.writes.advances
     )
 
 
@@ -502,12 +506,12 @@ def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
         evidence: The valid reports.
     """
     voters = evidence.voters & lost.keys()
-    rises = evidence.state.writes.rises
-    if not (voters and rises and rises[-1].at_ns > max(lost.values())):
+    advances = evidence.state.writes.advances
+    if not (voters and advances and advances[-1].at_ns > max(lost.values())):
         return False
 
     others = map(evidence.status, evidence.voters - voters)
-    term = rises[-1].term
+    term = advances[-1].term
     all_follow = all(status is not None and status.role is Role.FOLLOWER and status.term == term for status in others)
     return all_follow or evidence.lacks_quorum_without(len(voters))
 
@@ -523,11 +527,11 @@ def refusing_majority(evidence: Evidence) -> list[str]:
     refusing_voters = {}
     for node, observer in evidence.observers.items():
         is_refusing = node in evidence.voters and observer.capabilities.is_own_process and observer.is_refused
-        if is_refusing and (not observer.is_tunnel_in_doubt or _find_link_witness(evidence) is not None):
+        if is_refusing and (not observer.is_tunnel_in_doubt or _find_link_reporter(evidence) is not None):
             refusing_voters[node] = observer
     if refusing_voters.keys() == evidence.voters:
         return sorted(refusing_voters)
-    if evidence.valid:
+    if evidence.valid_observers:
         return []
 
     lost_voters = []
@@ -540,7 +544,7 @@ def refusing_majority(evidence: Evidence) -> list[str]:
     return sorted(lost_voters) if evidence.lacks_quorum_without(len(lost_voters)) else []
 
 
-def _find_link_witness(evidence: Evidence) -> str | None:
+def _find_link_reporter(evidence: Evidence) -> str | None:
     """Return a member with metrics, if each of those lacks as many links as there are members without metrics."""
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())

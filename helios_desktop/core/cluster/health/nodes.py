@@ -30,7 +30,7 @@ def collect_nodes(
     """
     state = evidence.state
     observers = observers_by_node(state.observers.values())
-    leader_report = evidence.valid[leader].report if leader in evidence.valid else MemberReport()
+    leader_report = evidence.valid_observers[leader].report if leader in evidence.valid_observers else MemberReport()
 
     nodes = {}
     for node, member in state.members.items():

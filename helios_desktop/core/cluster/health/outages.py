@@ -31,7 +31,7 @@ from helios_desktop.core.cluster.health.signs import (
 )
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import WriteVerdict
-from helios_desktop.core.cluster.state import MAX_SPANS, Rise
+from helios_desktop.core.cluster.state import MAX_SPANS, Advance
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
@@ -51,7 +51,7 @@ class _Facts:
     """What is known about interruptions of writes at one time.
 
     Attributes:
-        rises: The last writes that were seen, oldest first.
+        advances: The last writes that were seen, oldest first.
         previous_end_ns: When the last outage ended; 0 if there was none, or it is open.
         is_unproved: Writes look stopped from here, but members that the monitor does not see may have a quorum.
         is_down: The members that report cannot write now, if only for an election.
@@ -66,7 +66,7 @@ class _Facts:
         self.now_ns = evidence.now_ns
         self.period_ns = evidence.capabilities.status_period_ns
         self.history = self.state.writes
-        self.rises = self.history.rises
+        self.advances = self.history.advances
 
         self.previous_end_ns = (self.state.outages[-1].ended_ns or 0) if self.state.outages else 0
         self.is_unproved = verdict.name == "blocked_here" or verdict.is_probably_stopped
@@ -81,7 +81,7 @@ class _Facts:
     @property
     def is_leaderless(self) -> bool:
         """An election has just ended, or writes are down while a member reports that there is no leader."""
-        observers = self.evidence.valid
+        observers = self.evidence.valid_observers
         lacks_leader = not self.leadership.exists and any(map(self.evidence.has_no_leader, observers))
         return bool(self.new_term) or (self.is_down and lacks_leader)
 
@@ -96,18 +96,18 @@ class _Facts:
         return min(BUSY_GAP_NS, self.period_ns // 2)
 
     @property
-    def old_rises(self) -> list[Rise]:
+    def old_advances(self) -> list[Advance]:
         """The writes before the election of `new_term`; all of them if there was none."""
         if self.new_term > 0:
-            return [rise for rise in self.rises if rise.term < self.new_term]
-        return list(self.rises)
+            return [advance for advance in self.advances if advance.term < self.new_term]
+        return list(self.advances)
 
     @property
     def not_before_ns(self) -> int:
         """The earliest start of a new outage: the last proof that writes worked, or of another outage; 0 for none."""
         proofs_ns = []
-        if self.old_rises:
-            proofs_ns.append(self.old_rises[-1].after_ns)
+        if self.old_advances:
+            proofs_ns.append(self.old_advances[-1].after_ns)
         if self.state.outages:
             proofs_ns.append(self.state.outages[-1].lasted_until_ns)
         # A majority still responds while writes are stalled, so that only dates the loss of the leader.
@@ -118,7 +118,7 @@ class _Facts:
     @property
     def down_until_ns(self) -> int:
         """Until when the statuses show that writes are down: the oldest of those that are needed to show it."""
-        statuses = filter(None, map(self.evidence.status, self.verdict.blocked or self.evidence.valid))
+        statuses = filter(None, map(self.evidence.status, self.verdict.blocked or self.evidence.valid_observers))
         until_ns = min((status.after_ns for status in statuses), default=0)
         return max(until_ns, self._leaderless_until_ns) if self.leadership.exists is False else until_ns
 
@@ -169,7 +169,7 @@ def update_outages(
         outage = replace(outage, is_leaderless=True)
     updated = _extend(outage, facts) if facts.is_down else _end(outage, facts)
     if _has_late_write(outage, facts) and updated.ended_ns is None:
-        updated = _beginning_after(updated, facts.rises[-1])
+        updated = _beginning_after(updated, facts.advances[-1])
 
     may_be_over = updated.ended_ns is None and not facts.is_in_verdict
     return (*earlier[1 - MAX_SPANS :], replace(updated, may_be_over=may_be_over))
@@ -180,7 +180,7 @@ def _begin(facts: _Facts) -> Outage:
     if facts.verdict.is_probably_stopped and not facts.new_term:
         return _begin_with_silence(facts)
     if _begins_with_last_write(facts):
-        wrote_ns = facts.old_rises[-1].at_ns
+        wrote_ns = facts.old_advances[-1].at_ns
         return Outage(TimeBounds(min(facts.not_before_ns, wrote_ns), wrote_ns), wrote_ns, was_busy_before=True)
     earliest_ns = min(facts.not_before_ns, facts.now_ns) or facts.now_ns
     return Outage(TimeBounds(earliest_ns, facts.now_ns), facts.now_ns, is_begin_seen=_is_begin_seen(facts))
@@ -206,8 +206,8 @@ def _end(outage: Outage, facts: _Facts) -> Outage:
     """Return an outage with its end if there is good news. That nothing shows it any more is not enough."""
     if _is_crawling(outage, facts):
         return outage
-    if (rise := _first_write_after(outage, facts)) is not None:
-        return _end_with_write(outage, rise, facts)
+    if (advance := _first_write_after(outage, facts)) is not None:
+        return _end_with_write(outage, advance, facts)
     if facts.verdict.writes is Writes.IDLE or (outage.is_leaderless and _has_leader_again(outage, facts)):
         return replace(outage, ended_ns=facts.now_ns)
     return outage
@@ -239,32 +239,32 @@ def _find_election(facts: _Facts, *, is_elected: bool) -> int:
     if is_elected:
         term = facts.leadership.term or (facts.state.term or 0) + 1
     elif _do_commits_show_election(facts):
-        term = facts.rises[-1].term
+        term = facts.advances[-1].term
     else:
         return 0
 
-    old_rises = [rise for rise in facts.rises if rise.term < term]
-    new_rises = facts.rises[len(old_rises) :]
-    is_in_last_outage = new_rises and new_rises[0].at_ns <= facts.previous_end_ns
+    old_advances = [advance for advance in facts.advances if advance.term < term]
+    new_advances = facts.advances[len(old_advances) :]
+    is_in_last_outage = new_advances and new_advances[0].at_ns <= facts.previous_end_ns
     has_just_ended = facts.now_ns - facts.previous_end_ns <= facts.period_ns
-    has_ended_last_outage = has_just_ended and old_rises and old_rises[-1].at_ns < facts.previous_end_ns
+    has_ended_last_outage = has_just_ended and old_advances and old_advances[-1].at_ns < facts.previous_end_ns
     return 0 if is_in_last_outage or has_ended_last_outage else term
 
 
 def _do_commits_show_election(facts: _Facts) -> bool:
     """Return whether no member names a leader, but writes in an old and in a new term enclose an election."""
-    if facts.leadership.leader is not None or not facts.rises:
+    if facts.leadership.leader is not None or not facts.advances:
         return False
 
-    term = facts.rises[-1].term
+    term = facts.advances[-1].term
     last_leadership = facts.evidence.last_leadership
     led_term = 0 if last_leadership is None else last_leadership.term or 0
-    if term <= max(facts.rises[0].term, led_term):
+    if term <= max(facts.advances[0].term, led_term):
         return False
 
-    old_rises = [rise for rise in facts.rises if rise.term < term]
-    old_ns = old_rises[-1].at_ns
-    new_ns = facts.rises[len(old_rises)].at_ns
+    old_advances = [advance for advance in facts.advances if advance.term < term]
+    old_ns = old_advances[-1].at_ns
+    new_ns = facts.advances[len(old_advances)].at_ns
     return new_ns - old_ns <= _MAX_UNSEEN_NS
 
 
@@ -276,13 +276,13 @@ def _begin_with_silence(facts: _Facts) -> Outage:
     silent_ns = facts.verdict.silent_ns
     was_busy = was_busy_at(facts.evidence, silent_ns)
     if was_busy:
-        earliest_ns = facts.rises[-1].after_ns
-        latest_ns = facts.rises[-1].at_ns
+        earliest_ns = facts.advances[-1].after_ns
+        latest_ns = facts.advances[-1].at_ns
     else:
         earliest_ns = silent_ns - facts.period_ns
         latest_ns = silent_ns
 
-    recent_writes = sum(rise.at_ns > silent_ns - MAX_GAP_NS for rise in facts.rises)
+    recent_writes = sum(advance.at_ns > silent_ns - MAX_GAP_NS for advance in facts.advances)
     was_writing = was_busy or recent_writes >= _REGULAR_WRITES
     return Outage(
         TimeBounds(earliest_ns, latest_ns),
@@ -295,10 +295,10 @@ def _begin_with_silence(facts: _Facts) -> Outage:
 
 def _begins_with_last_write(facts: _Facts) -> bool:
     """Return whether the cluster was busy until the outage, so that its last write dates the start."""
-    if not is_busy(facts.evidence, facts.old_rises):
+    if not is_busy(facts.evidence, facts.old_advances):
         return False
 
-    last_write = facts.old_rises[-1]
+    last_write = facts.old_advances[-1]
     blocked_ns = facts.evidence.paced(BLOCKED_NS)
     is_known_as_last = bool(facts.new_term) or _is_followed_by_pause(last_write, facts)
     was_watched_since = last_write.at_ns >= max(facts.previous_end_ns, facts.blind_until_ns, facts.history.since_ns)
@@ -309,11 +309,11 @@ def _begins_with_last_write(facts: _Facts) -> bool:
     return is_known_as_last and was_watched_since and not have_clients_paused
 
 
-def _is_followed_by_pause(rise: Rise, facts: _Facts) -> bool:
+def _is_followed_by_pause(advance: Advance, facts: _Facts) -> bool:
     """Return whether a status shows that no write followed. A pushed role or a member that is behind does not."""
-    for status in filter(None, map(facts.evidence.status, facts.evidence.valid)):
+    for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
         wait_ns = 0 if status.has_leader is False else facts.least_pause_ns
-        if (status.progress or 0) >= rise.progress and status.at_ns >= rise.at_ns + wait_ns:
+        if (status.progress or 0) >= advance.progress and status.at_ns >= advance.at_ns + wait_ns:
             return True
     return False
 
@@ -323,7 +323,7 @@ def _is_begin_seen(facts: _Facts) -> bool:
     evidence = facts.evidence
     # A monitor that has just connected cannot know whether writes were stalled already.
     is_warming_up = facts.now_ns - facts.history.since_ns < evidence.paced(WARM_UP_NS)
-    may_be_older = evidence.capabilities.reports_measurements and is_warming_up and not facts.old_rises
+    may_be_older = evidence.capabilities.reports_measurements and is_warming_up and not facts.old_advances
     # An election that is already over can have been at any time in which the monitor saw nothing.
     was_blind = facts.new_term and facts.blind_until_ns > facts.not_before_ns
     return bool(facts.not_before_ns) and not (may_be_older or was_blind)
@@ -332,15 +332,15 @@ def _is_begin_seen(facts: _Facts) -> bool:
 def _has_late_write(outage: Outage, facts: _Facts) -> bool:
     """Return whether a write of the old leader has turned up, while no time of an election was certain yet."""
     is_undated = outage.is_leaderless and not outage.shortest_ns
-    return is_undated and any(rise.at_ns > outage.began_ns.latest for rise in facts.rises)
+    return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
 
 
-def _beginning_after(outage: Outage, rise: Rise) -> Outage:
+def _beginning_after(outage: Outage, advance: Advance) -> Outage:
     """Return an outage of which only the time after this write is certain."""
-    until_ns = max(outage.lasted_until_ns, rise.at_ns)
+    until_ns = max(outage.lasted_until_ns, advance.at_ns)
     return replace(
         outage,
-        began_ns=TimeBounds(outage.began_ns.earliest, rise.at_ns),
+        began_ns=TimeBounds(outage.began_ns.earliest, advance.at_ns),
         lasted_until_ns=until_ns,
         was_busy_before=True,
     )
@@ -363,7 +363,7 @@ def _certainty(outage: Outage, facts: _Facts) -> Certainty:
 def _with_observed(outage: Outage, facts: _Facts) -> Outage:
     """Return an unproved outage with the voters that have shown it throughout."""
     voters = facts.evidence.voters
-    reporting = voters & {*facts.evidence.valid, *facts.verdict.blocked}
+    reporting = voters & {*facts.evidence.valid_observers, *facts.verdict.blocked}
     observed = reporting.intersection(outage.observed) or reporting
     return replace(outage, observed=tuple(sorted_names(observed)), unobserved=tuple(sorted_names(voters - observed)))
 
@@ -372,7 +372,7 @@ def _was_quiet(outage: Outage, facts: _Facts) -> bool:
     """Return whether no write has turned up since an outage began, and enough members report to know of any."""
     evidence = facts.evidence
     highest = facts.history.highest
-    would_be_known = outage.shortest_ns <= STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid))
+    would_be_known = outage.shortest_ns <= STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid_observers))
     has_written = highest is not None and highest.at_ns > outage.began_ns.latest + facts.period_ns
     return would_be_known and not has_written
 
@@ -391,53 +391,56 @@ def _is_crawling(outage: Outage, facts: _Facts) -> bool:
         return max((status.applied_index or 0 for status in statuses), default=0)
 
     applied_counts = (
-        applied_by(node, facts.now_ns) - applied_by(node, outage.lasted_until_ns) for node in facts.evidence.valid
+        applied_by(node, facts.now_ns) - applied_by(node, outage.lasted_until_ns)
+        for node in facts.evidence.valid_observers
     )
     return outage.is_unapplied and all(count <= 1 for count in applied_counts)
 
 
-def _first_write_after(outage: Outage, facts: _Facts) -> Rise | None:
+def _first_write_after(outage: Outage, facts: _Facts) -> Advance | None:
     # A write in the poll that still showed the outage does not count: a full database accepts deletions.
     after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns.latest)
-    return next((rise for rise in facts.rises if rise.at_ns > after_ns), None)
+    return next((advance for advance in facts.advances if advance.at_ns > after_ns), None)
 
 
-def _end_with_write(outage: Outage, rise: Rise, facts: _Facts) -> Outage:
+def _end_with_write(outage: Outage, advance: Advance, facts: _Facts) -> Outage:
     """Return an outage that this write has ended. In a busy cluster, it lasted for as long as no write was seen."""
     if not outage.was_busy_before:
-        is_found_late = facts.now_ns - rise.at_ns > facts.period_ns
-        return replace(outage, ended_ns=rise.at_ns if is_found_late else facts.now_ns)
+        is_found_late = facts.now_ns - advance.at_ns > facts.period_ns
+        return replace(outage, ended_ns=advance.at_ns if is_found_late else facts.now_ns)
     if has_missed_writes(facts.history, outage.began_ns.latest):
-        return replace(outage, ended_ns=rise.at_ns)
-    paused_until_ns = rise.after_ns if outage.shortest_ns else _election_until_ns(outage.began_ns.latest, rise, facts)
-    return replace(outage, lasted_until_ns=max(outage.lasted_until_ns, paused_until_ns), ended_ns=rise.at_ns)
+        return replace(outage, ended_ns=advance.at_ns)
+    paused_until_ns = (
+        advance.after_ns if outage.shortest_ns else _election_until_ns(outage.began_ns.latest, advance, facts)
+    )
+    return replace(outage, lasted_until_ns=max(outage.lasted_until_ns, paused_until_ns), ended_ns=advance.at_ns)
 
 
-def _election_until_ns(since_ns: int, rise: Rise, facts: _Facts) -> int:
+def _election_until_ns(since_ns: int, advance: Advance, facts: _Facts) -> int:
     """Return until when an election that was only found afterwards is proved to have held up writes; or 0.
 
     Clients can pause too. So a status without a new write counts only just before the new term, or if entries wait.
     """
     evidence = facts.evidence
-    statuses = [status for node in evidence.valid for status in statuses_of(evidence, node)]
-    elected_ns = min((status.at_ns for status in statuses if (status.term or 0) >= rise.term), default=since_ns)
+    statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
+    elected_ns = min((status.at_ns for status in statuses if (status.term or 0) >= advance.term), default=since_ns)
     is_longer_than_election = elected_ns - since_ns > ELECTION_NS + facts.period_ns
-    if is_longer_than_election or not _shows_pause_of_all(rise, facts):
+    if is_longer_than_election or not _shows_pause_of_all(advance, facts):
         return 0
 
     proofs = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
-    until_ns = min(rise.after_ns, max((status.after_ns for status in proofs), default=0))
+    until_ns = min(advance.after_ns, max((status.after_ns for status in proofs), default=0))
     return until_ns if until_ns - since_ns >= facts.least_pause_ns else 0
 
 
-def _shows_pause_of_all(rise: Rise, facts: _Facts) -> bool:
-    """Return whether no member wrote before this rise. A minority that was cut off would have much to catch up on."""
+def _shows_pause_of_all(advance: Advance, facts: _Facts) -> bool:
+    """Return whether no member wrote before this advance. A minority that was cut off would be far behind."""
     evidence = facts.evidence
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
-    if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid.keys()))):
+    if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid_observers.keys()))):
         return True
 
-    progress = [other.progress for other in facts.rises[: facts.rises.index(rise) + 1]]
+    progress = [other.progress for other in facts.advances[: facts.advances.index(advance) + 1]]
     *usual_steps, last_step = (after - before for before, after in pairwise(progress))
     return last_step <= max(usual_steps, default=0) + 1
 
@@ -453,22 +456,22 @@ def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
     if leader is None or leader in facts.verdict.blocked:
         return False
     # The last status of a dead leader still counts as valid until an attempt to connect to it has failed.
-    observer = facts.evidence.valid.get(leader)
+    observer = facts.evidence.valid_observers.get(leader)
     is_outdated = observer is not None and observer.report.reported_ns < outage.began_ns.latest < facts.now_ns
     return not is_outdated
 
 
 def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
     """Return whether the write that revealed an election is also the proof that it is over."""
-    if outage.shortest_ns or not facts.rises:
+    if outage.shortest_ns or not facts.advances:
         return False
-    first = facts.rises[0]
-    last = facts.rises[-1]
+    first = facts.advances[0]
+    last = facts.advances[-1]
     return first.term < last.term == facts.state.term and last.at_ns >= outage.began_ns.earliest
 
 
 def _is_followed_for_long(outage: Outage, facts: _Facts) -> bool:
     """Return whether a member has become a follower since, and stayed one. Without a leader, it would campaign."""
-    observers = facts.evidence.valid.values()
+    observers = facts.evidence.valid_observers.values()
     roles = (observer.report.role for observer in observers if is_steady_follower(observer, 3 * ELECTION_NS))
     return any(role.at_ns > outage.began_ns.latest for role in roles if role is not None)

@@ -59,7 +59,7 @@ def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], 
     since_ns = 0 if outage is None else outage.began_ns.latest
     last = evidence.last_leadership or LeadershipSpan("", 0, 0)
     named_leaders = []
-    for node in evidence.valid.keys() - losses.keys():
+    for node in evidence.valid_observers.keys() - losses.keys():
         status = evidence.status(node)
         if status is None or not status.leader or status.at_ns < since_ns:
             continue
@@ -110,7 +110,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
         text = "has no leader" if status.leader is None else "has not logged a leader change yet"
 
     level = Health.HEALTHY if reachability is Reachability.REACHABLE else Health.UNKNOWN
-    shown_by = None if status is None else evidence.valid[node].report.last_report
+    shown_by = None if status is None else evidence.valid_observers[node].report.last_report
     return MemberHealth(node, role, reachability, Reason.of_member(node, text, level, shown_by))
 
 

@@ -56,8 +56,8 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
 
 def _is_without_news(member: MemberHealth, evidence: Evidence) -> bool:
     """Return whether nothing is reported about a member, although the monitor would see its return."""
-    is_silent = member.id not in evidence.valid and not evidence.measurements(member.id)
-    would_be_seen = bool(evidence.valid) and evidence.is_watched(member.id)
+    is_silent = member.id not in evidence.valid_observers and not evidence.measurements(member.id)
+    would_be_seen = bool(evidence.valid_observers) and evidence.is_watched(member.id)
     return is_silent and member.reachability is Reachability.UNKNOWN and would_be_seen
 
 
@@ -68,7 +68,7 @@ def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) 
     if member.reachability is Reachability.REACHABLE:
         return _checked_ns(member) < _checked_ns(lost)
 
-    observer = evidence.valid.get(member.id)
+    observer = evidence.valid_observers.get(member.id)
     if observer is not None:
         if (observer.freshness.steady_ns or 0) > (lost.since_ns or 0):
             return False  # it is back

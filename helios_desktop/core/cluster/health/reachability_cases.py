@@ -31,7 +31,7 @@ def _own_metrics(member: MemberFacts) -> Observation | None:
     return member.report.measured
 
 
-def _witness_report(member: MemberFacts) -> Observation | None:
+def _reporter_message(member: MemberFacts) -> Observation | None:
     return None if member.contact is None else member.contact.observation
 
 
@@ -92,7 +92,7 @@ CASES: Final = (
         holds=lambda m: m.is_leader,
         reachability=_REACHABLE,
         text="is leader{m.in_term}",
-        shown_by=lambda m: _own_report(m) if m.valid else m.evidence.latest_report,
+        shown_by=lambda m: _own_report(m) if m.valid_observer else m.evidence.latest_report,
     ),
     # --- Its own server reports a loss
     Case(
@@ -115,13 +115,13 @@ CASES: Final = (
         reachability=_PARTITIONED,
         text="is running, but is still cut off",
     ),
-    # --- A witness reports on it
+    # --- A peer reports on it
     Case(
         name="lost_unseen",
         holds=lambda m: m.is_lost_by_all and m.has_gateway_gone_first,
         reachability=_UNREACHABLE,
-        text="does not respond to {m.witness}",
-        shown_by=_witness_report,
+        text="does not respond to {m.reporter}",
+        shown_by=_reporter_message,
         since_ns=lambda m: m.contact_lost_ns,
         is_begin_seen=False,
     ),
@@ -129,33 +129,33 @@ CASES: Final = (
         name="lost_by_all",
         holds=lambda m: m.is_lost_by_all,
         reachability=_UNREACHABLE,
-        text="does not respond to {m.witness}",
-        shown_by=_witness_report,
+        text="does not respond to {m.reporter}",
+        shown_by=_reporter_message,
         since_ns=lambda m: m.last_seen_ns,
     ),
     Case(
-        name="lost_by_witness",
-        holds=lambda m: m.is_lost_by_witness and m.has_run_without_contact,
+        name="lost_by_reporter",
+        holds=lambda m: m.is_lost_by_reporter and m.has_run_without_contact,
         reachability=_PARTITIONED,
-        text="is running, but does not respond to {m.witness}",
-        shown_by=_witness_report,
+        text="is running, but does not respond to {m.reporter}",
+        shown_by=_reporter_message,
         since_ns=lambda m: m.contact_lost_ns,
         may_hang=True,
     ),
     Case(
-        name="late_for_witness",
-        holds=lambda m: m.is_lost_by_witness,
+        name="late_for_reporter",
+        holds=lambda m: m.is_lost_by_reporter,
         reachability=_UNKNOWN,
-        text="is running, but has not responded to {m.witness} recently",
-        shown_by=_witness_report,
+        text="is running, but has not responded to {m.reporter} recently",
+        shown_by=_reporter_message,
         since_ns=lambda m: m.contact_lost_ns,
     ),
     Case(
         name="responding",
-        holds=lambda m: m.responds_to_witness,
+        holds=lambda m: m.responds_to_reporter,
         reachability=_REACHABLE,
-        text="responds to {m.witness}",
-        shown_by=_witness_report,
+        text="responds to {m.reporter}",
+        shown_by=_reporter_message,
     ),
     # --- Its own statuses show that it is left out, and no peer can say more. These overlap: the first gives the words.
     Case(
@@ -197,8 +197,13 @@ CASES: Final = (
         may_hang=True,
     ),
     Case("claimant", lambda m: m.role is Role.LEADER, _UNKNOWN, "claims leadership, which is not confirmed"),
-    Case("following", lambda m: m.valid and (m.is_following or m.has_nobody_to_follow), _REACHABLE, _RUNNING),
-    Case("running", lambda m: m.valid, _UNKNOWN, "is running. It is unknown whether the leader gets its responses"),
+    Case("following", lambda m: m.valid_observer and (m.is_following or m.has_nobody_to_follow), _REACHABLE, _RUNNING),
+    Case(
+        "running",
+        lambda m: m.valid_observer,
+        _UNKNOWN,
+        "is running. It is unknown whether the leader gets its responses",
+    ),
     # --- There is no current status of it
     Case(
         name="never_started",
@@ -299,14 +304,14 @@ def assess_member(member: MemberFacts) -> MemberHealth:
         is_begin_seen=case.is_begin_seen,
         absent_ns=0 if confirmed_by is None else confirmed_by.received_ns,
         silence=member.silence,
-        other_role=member.report.other_role if member.valid else "",
+        other_role=member.report.other_role if member.valid_observer else "",
     )
 
 
 def _role(member: MemberFacts, reachability: Reachability) -> Role:
     if member.is_leader:
         return Role.LEADER
-    if member.valid is None and reachability is _REACHABLE and member.is_witness_leader:
+    if member.valid_observer is None and reachability is _REACHABLE and member.is_reporter_leader:
         return Role.FOLLOWER
     # Only the leader of the cluster is called leader.
     return Role.UNKNOWN if member.role is Role.LEADER else member.role

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.signs import JITTER_NS
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
-from helios_desktop.core.cluster.health.writes import KEPT_RISES
+from helios_desktop.core.cluster.health.writes import KEPT_ADVANCES
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
@@ -111,9 +111,11 @@ def _without_quorum(evidence: Evidence, downtimes: Sequence[_Downtime]) -> _Down
 def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
     """Return whether a write was seen during the downtime, or would be forgotten by now."""
     # A member outlives its last report if only its gateway was down at first.
-    rises = evidence.state.writes.rises
-    has_written = any(downtime.since_ns < rise.after_ns and rise.at_ns < downtime.until_ns for rise in rises)
-    is_forgotten = len(rises) == KEPT_RISES and rises[0].at_ns >= downtime.until_ns
+    advances = evidence.state.writes.advances
+    has_written = any(
+        downtime.since_ns < advance.after_ns and advance.at_ns < downtime.until_ns for advance in advances
+    )
+    is_forgotten = len(advances) == KEPT_ADVANCES and advances[0].at_ns >= downtime.until_ns
     return has_written or is_forgotten
 
 

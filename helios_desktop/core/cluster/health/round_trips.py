@@ -70,9 +70,9 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
     Returns:
         The intervals by follower id, oldest first. Empty without a leader that reports its requests.
     """
-    if leader not in evidence.valid:
+    if leader not in evidence.valid_observers:
         return {}
-    report = evidence.valid[leader].report
+    report = evidence.valid_observers[leader].report
     if report.contacts is None or report.role is None:
         return {}
 
@@ -88,8 +88,8 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
 def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
     """Yield times until which requests failed because the member was away."""
     yield from (change.at_ns for change in evidence.state.changes if change.node == peer)
-    if peer in evidence.valid:
-        yield evidence.valid[peer].freshness.steady_ns or 0
+    if peer in evidence.valid_observers:
+        yield evidence.valid_observers[peer].freshness.steady_ns or 0
 
 
 def _interval(old: RequestCounts, new: RequestCounts) -> Interval:

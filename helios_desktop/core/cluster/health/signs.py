@@ -36,7 +36,7 @@ def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
-    return evidence.valid[node].report.statuses if evidence.status(node) is not None else ()
+    return evidence.valid_observers[node].report.statuses if evidence.status(node) is not None else ()
 
 
 def unchanged_statuses(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
@@ -53,11 +53,11 @@ def _was_late(evidence: Evidence) -> bool:
     return evidence.now_ns - evidence.state.late_ns <= evidence.paced(WARM_UP_NS)
 
 
-def _stood_ns(evidence: Evidence, standing: Sequence[MemberStatus]) -> int:
+def _stood_ns(evidence: Evidence, unchanged: Sequence[MemberStatus]) -> int:
     """Return for how long a value has stood. A late monitor can have read the newest status long after it was sent."""
-    if standing and _was_late(evidence):
-        return standing[0].after_ns - standing[-1].at_ns
-    return _span_ns(standing)
+    if unchanged and _was_late(evidence):
+        return unchanged[0].after_ns - unchanged[-1].at_ns
+    return _span_ns(unchanged)
 
 
 def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
@@ -98,7 +98,7 @@ def is_starved(evidence: Evidence, node: str) -> bool:
         return False
 
     link_ms: float = BEYOND_DISTANCE_MS
-    for other in evidence.valid.keys() - {node}:
+    for other in evidence.valid_observers.keys() - {node}:
         trips_ns = sorted(status.at_ns - status.after_ns for status in statuses_of(evidence, other)[-6:])
         if trips_ns:
             # The second slowest trip already shows a link that has become slow, and still shows one that was.
@@ -174,7 +174,7 @@ def slow_wait_s(evidence: Evidence) -> float:
     was_fast = history.slowed_ns > history.since_ns + evidence.paced(2 * WARM_UP_NS)
     delayed_ns = history.slowed_ns if was_fast else evidence.now_ns
 
-    observers = evidence.valid.values()
+    observers = evidence.valid_observers.values()
     trips = (trip.value for observer in observers for trip in observer.report.round_trips.values())
     usual_ms = (min(trip.ms, trip.usual_ms) for trip in trips if trip.first_ns <= delayed_ns)
     longest_ms = max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0)
@@ -248,12 +248,12 @@ def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
 
 def _why_not_applying(evidence: Evidence, node: str) -> str:
     """Return why a member's applied index stands still; "" if it does not, or the cluster may just be idle."""
-    standing = unchanged_statuses(statuses_of(evidence, node), "applied_index")
-    if _stood_ns(evidence, standing) < evidence.paced(BLOCKED_NS):
+    unchanged = unchanged_statuses(statuses_of(evidence, node), "applied_index")
+    if _stood_ns(evidence, unchanged) < evidence.paced(BLOCKED_NS):
         return ""
-    if (standing[0].unapplied and standing[1].unapplied) or measured_twice(evidence, node, "pending"):
+    if (unchanged[0].unapplied and unchanged[1].unapplied) or measured_twice(evidence, node, "pending"):
         return "applies nothing, although writes are pending"
-    if standing[0].role is Role.LEADER:
+    if unchanged[0].role is Role.LEADER:
         return "has no majority" if _has_lost_majority(evidence, node) else ""
 
     leader = evidence.leader_of(node) or ""
@@ -270,14 +270,14 @@ def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
 
 def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
     """Return whether a follower has gone through two elections, its own or a candidate's, without a commit."""
-    standing = unchanged_statuses(statuses, "commit_index")
-    if len({status.term for status in standing[:3] if status.leader is None}) < 3:
+    unchanged = unchanged_statuses(statuses, "commit_index")
+    if len({status.term for status in unchanged[:3] if status.leader is None}) < 3:
         return False
 
-    term = standing[0].term or 0
-    current_statuses = filter(None, map(evidence.status, evidence.valid))
+    term = unchanged[0].term or 0
+    current_statuses = filter(None, map(evidence.status, evidence.valid_observers))
     rivals = (other for other in current_statuses if (other.term or 0) >= term)
-    return any(status.role is Role.CANDIDATE for status in (*standing, *rivals))
+    return any(status.role is Role.CANDIDATE for status in (*unchanged, *rivals))
 
 
 def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
@@ -289,20 +289,20 @@ def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bo
 
 def is_stuck_leader(evidence: Evidence, node: str) -> bool:
     """Return whether `node` is a leader whose commit index has stopped rising although it has entries to commit."""
-    standing = unchanged_statuses(statuses_of(evidence, node), "commit_index")
-    if not standing or standing[0].role is not Role.LEADER or standing[0].commit_index is None:
+    unchanged = unchanged_statuses(statuses_of(evidence, node), "commit_index")
+    if not unchanged or unchanged[0].role is not Role.LEADER or unchanged[0].commit_index is None:
         return False
 
-    commit_index = standing[0].commit_index
+    commit_index = unchanged[0].commit_index
     # After a snapshot, the log of a Go gateway's node begins at 1 again. It commits nothing until the log has caught up
     # with the old commit index (wire.md §9).
-    if standing[0].log_end is not None and standing[0].log_end < commit_index:
+    if unchanged[0].log_end is not None and unchanged[0].log_end < commit_index:
         return True
 
     if measured_twice(evidence, node, "pending"):
-        waiting = standing
+        waiting = unchanged
     else:
-        waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
+        waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, unchanged))
     return _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS)
 
 

@@ -22,7 +22,7 @@ def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
     A server names its member only when it responds. So the members that have never reported count only if there are at
     least as many silent servers without a name, of which each gets the one that was lost last.
     """
-    if evidence.has_peer_reports or not evidence.valid:
+    if evidence.has_peer_reports or not evidence.valid_observers:
         return {}
 
     servers = {node: observer for node, observer in evidence.observers.items() if _is_silent(observer, evidence)}
@@ -70,5 +70,5 @@ def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
         return evidence.now_ns > watched_ns + _MARGIN_NS
 
     # If the monitor has lost its own network, or has slept, the others are just as silent.
-    others_ns = max(other.traffic.last_ns or 0 for other in evidence.valid.values())
+    others_ns = max(other.traffic.last_ns or 0 for other in evidence.valid_observers.values())
     return others_ns > max(observer.gone_ns, watched_ns) + _MARGIN_NS

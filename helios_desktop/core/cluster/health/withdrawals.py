@@ -83,7 +83,7 @@ def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership)
 def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
     """Return whether a commit has ended the outage, while the silence that suggested it goes on."""
     is_same_silence = 0 < verdict.silent_ns <= outage.lasted_until_ns
-    has_committed = any(rise.at_ns > outage.lasted_until_ns for rise in evidence.state.writes.rises)
+    has_committed = any(advance.at_ns > outage.lasted_until_ns for advance in evidence.state.writes.advances)
     would_be_back = evidence.now_ns - (outage.ended_ns or 0) >= _RETURN_NS
     return is_same_silence and has_committed and would_be_back
 
@@ -102,7 +102,7 @@ def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
 
 
 def _has_kept_running(node: str, outage: Outage, evidence: Evidence) -> bool:
-    observer = evidence.valid.get(node)
+    observer = evidence.valid_observers.get(node)
     since_ns = outage.began_ns.latest
     started = None if observer is None else observer.report.started_ns
     has_old_uptime = started is not None and started.value < since_ns and started.at_ns > outage.lasted_until_ns

@@ -6,8 +6,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.commits import is_busy
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.health.writes import KEPT_RISES, WriteVerdict
-from helios_desktop.core.cluster.state import ObserverState, Rise, WriteHistory
+from helios_desktop.core.cluster.health.writes import KEPT_ADVANCES, WriteVerdict
+from helios_desktop.core.cluster.state import Advance, ObserverState, WriteHistory
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.report import Sourced
 from helios_protocol.timestamps import NS, EpochNs
@@ -44,19 +44,19 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     ):
         return replace(history, highest=highest, since_ns=latest.at_ns)  # it is unknown when these were written
 
-    rises = history.rises
+    advances = history.advances
     term = status.term or 0
-    if rises and status.has_leader is False:
-        term = rises[-1].term  # what a candidate reports was committed before its term
+    if advances and status.has_leader is False:
+        term = advances[-1].term  # what a candidate reports was committed before its term
     # That a member was behind does not show that the others wrote nothing.
     is_behind = (previous.progress or 0) < history.highest.value
     after_ns = min(previous.after_ns, history.highest.at_ns) if is_behind else previous.after_ns
-    rise = Rise(term, after_ns, status.at_ns, progress)
+    advance = Advance(term, after_ns, status.at_ns, progress)
 
-    is_same_poll = rises and rise.at_ns - rises[-1].at_ns < observer.capabilities.status_period_ns // 4
-    if is_same_poll and rises[-1].term == rise.term:
+    is_same_poll = advances and advance.at_ns - advances[-1].at_ns < observer.capabilities.status_period_ns // 4
+    if is_same_poll and advances[-1].term == advance.term:
         return replace(history, highest=highest)
-    return replace(history, highest=highest, rises=(*rises[1 - KEPT_RISES :], rise))
+    return replace(history, highest=highest, advances=(*advances[1 - KEPT_ADVANCES :], advance))
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
@@ -73,7 +73,7 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
         return history
 
     # Commits are better evidence than followers, because a follower names a lost leader until its election timeout.
-    if evidence.has_peer_reports or is_busy(evidence, history.rises):
+    if evidence.has_peer_reports or is_busy(evidence, history.advances):
         contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters & contacts.keys()]
     else:
         followers = (evidence.status(peer) for peer in evidence.voters if evidence.leader_of(peer) == leader)

@@ -32,7 +32,7 @@ from helios_protocol.timestamps import NS
 _MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
 _SUSPICIOUS_NS: Final = 600 * NS
 """For this long after regular writes end, "idle" needs proof that nothing waits. We chose a round number."""
-KEPT_RISES: Final = 9  # our choice: enough to estimate the usual gap between writes
+KEPT_ADVANCES: Final = 9  # our choice: enough to estimate the usual gap between writes
 _MOSTLY: Final = 0.5  # our choice: a link is late if at least half of the requests fail
 _UNKNOWN: Final = "It is unknown whether writes work."
 
@@ -91,20 +91,24 @@ class _Facts:
         self.leadership = leadership
         self.members = members
         self.history = evidence.state.writes
-        last_write_ns = self.history.rises[-1].at_ns if self.history.rises else 0
+        last_write_ns = self.history.advances[-1].at_ns if self.history.advances else 0
         self.quiet_ns = evidence.now_ns - last_write_ns
 
         self.blocked = {node: why for node in evidence.observers if (why := signs.why_blocked(evidence, node))}
-        self.active = [node for node in evidence.valid if not (members[node].is_lost or evidence.has_no_leader(node))]
-        self.responding = evidence.voters & {*evidence.valid, *evidence.measured}
-        self.claimants = [node for node, observer in evidence.valid.items() if observer.report.has_role(Role.LEADER)]
+        self.active = [
+            node for node in evidence.valid_observers if not (members[node].is_lost or evidence.has_no_leader(node))
+        ]
+        self.responding = evidence.voters & {*evidence.valid_observers, *evidence.measured}
+        self.claimants = [
+            node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)
+        ]
 
     # What stops writes
 
     @property
     def has_alarm(self) -> bool:
         """The latest status has an alarm."""
-        statuses = filter(None, map(self.evidence.status, self.evidence.valid))
+        statuses = filter(None, map(self.evidence.status, self.evidence.valid_observers))
         latest = max(statuses, key=lambda status: status.at_ns, default=None)
         return latest is not None and bool(latest.alarms)
 
@@ -120,7 +124,7 @@ class _Facts:
             if measurements:
                 by_voter[node] = measurements
 
-        if len(by_voter) < evidence.quorum or any(map(evidence.has_no_leader, evidence.valid)):
+        if len(by_voter) < evidence.quorum or any(map(evidence.has_no_leader, evidence.valid_observers)):
             return {}
         return by_voter
 
@@ -180,10 +184,10 @@ class _Facts:
         """
         evidence = self.evidence
         outage = evidence.last_outage
-        if outage is None or outage.ended_ns is not None or self.leadership.exists or not evidence.valid:
+        if outage is None or outage.ended_ns is not None or self.leadership.exists or not evidence.valid_observers:
             return False
         is_quiet = self.quiet_ns >= evidence.now_ns - outage.lasted_until_ns and outage.shortest_ns >= signs.STOPPED_NS
-        observers = evidence.valid
+        observers = evidence.valid_observers
         return is_quiet and not any(is_steady_follower(observers[node], ELECTION_NS) for node in self.active)
 
     @property
@@ -227,7 +231,7 @@ class _Facts:
             return False
 
         # An election needs a quorum too, and the first commit can take until the next status.
-        leader = evidence.valid.get(self.leadership.leader or "")
+        leader = evidence.valid_observers.get(self.leadership.leader or "")
         role = None if leader is None else leader.report.role
         if role is not None and evidence.now_ns - role.at_ns < evidence.cut_off_ns:
             return False
@@ -242,11 +246,11 @@ class _Facts:
     def stalled_since(self) -> bool:
         """A stall came after the last write, and is recent, or a leader is still blocked."""
         evidence = self.evidence
-        rises = self.history.rises
+        advances = self.history.advances
         outage = evidence.last_outage
         if outage is None or outage.ended_ns is not None:
             return False
-        if rises and rises[-1].at_ns > outage.began_ns.latest:
+        if advances and advances[-1].at_ns > outage.began_ns.latest:
             return False
 
         is_stall = not (outage.is_leaderless or outage.is_probable)
@@ -258,7 +262,7 @@ class _Facts:
     def index_has_fallen(self) -> bool:
         """All members have reported less progress since the last write."""
         highest = self.history.highest
-        statuses = list(filter(None, map(self.evidence.status, self.evidence.valid)))
+        statuses = list(filter(None, map(self.evidence.status, self.evidence.valid_observers)))
         if highest is None or not statuses:
             return False
         return all(
@@ -270,11 +274,11 @@ class _Facts:
         """The leader's status is overdue, and no write of a busy cluster is known to have come after its last one."""
         leader = self.leadership.leader or ""
         observer = self.evidence.observers.get(leader)
-        if observer is None or observer.freshness.last_status_ns is None or leader in self.evidence.valid:
+        if observer is None or observer.freshness.last_status_ns is None or leader in self.evidence.valid_observers:
             return False
         due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
-        rises = self.history.rises
-        return self.quiet_ns <= commits.MAX_GAP_NS and all(rise.after_ns < due_ns for rise in rises)
+        advances = self.history.advances
+        return self.quiet_ns <= commits.MAX_GAP_NS and all(advance.after_ns < due_ns for advance in advances)
 
     @property
     def leader_has_gone(self) -> bool:
@@ -282,10 +286,10 @@ class _Facts:
         last = self.evidence.last_leadership
         if last is None or self.leadership.leader is not None or self.quiet_ns > commits.MAX_GAP_NS:
             return False
-        if last.term and any(rise.term > last.term for rise in self.history.rises):
+        if last.term and any(advance.term > last.term for advance in self.history.advances):
             return False
         gone_ns = last.until_ns or self.evidence.now_ns
-        return all(rise.after_ns < gone_ns for rise in self.history.rises)
+        return all(advance.after_ns < gone_ns for advance in self.history.advances)
 
     @property
     def is_connecting(self) -> bool:
@@ -297,10 +301,10 @@ class _Facts:
         """The monitor has just connected, and what waits on the members is not known yet."""
         evidence = self.evidence
         # A member that is connected next would begin the wait again, after a moment of "Healthy".
-        is_measured = all(len(evidence.measurements(node)) > 1 for node in evidence.valid)
+        is_measured = all(len(evidence.measurements(node)) > 1 for node in evidence.valid_observers)
         if not evidence.capabilities.reports_measurements or (is_measured and not self.is_connecting):
             return False
-        steady_ns = min(observer.freshness.steady_ns or 0 for observer in evidence.valid.values())
+        steady_ns = min(observer.freshness.steady_ns or 0 for observer in evidence.valid_observers.values())
         return evidence.now_ns - steady_ns < evidence.paced(signs.WARM_UP_NS)
 
     # What shows that writes work
@@ -314,10 +318,10 @@ class _Facts:
     @property
     def sees_only_followers(self) -> bool:
         """The last write was in the latest term, and only followers that name no leader report from that term."""
-        observers = self.evidence.valid.values()
+        observers = self.evidence.valid_observers.values()
         term = max(observer.report.present_term or 0 for observer in observers)
-        rises = self.history.rises
-        if not rises or rises[-1].term != term:
+        advances = self.history.advances
+        if not advances or advances[-1].term != term:
             return False
 
         in_term = (observer for observer in observers if observer.report.present_term in (None, term))
@@ -380,7 +384,7 @@ class _Facts:
     def paused_unmeasured(self) -> bool:
         """Regular writes have ended lately, and the metrics that would show pending ones are missing."""
         evidence = self.evidence
-        is_history_full = len(self.history.rises) == KEPT_RISES
+        is_history_full = len(self.history.advances) == KEPT_ADVANCES
         was_regular = is_history_full and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
         is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, self.active))
         return bool(was_regular) and is_unmeasured
@@ -397,7 +401,7 @@ class _Facts:
 
 def idle_ns(state: ClusterState) -> int:
     """Return for how long statuses have arrived without showing a write."""
-    wrote_ns = state.writes.rises[-1].at_ns if state.writes.rises else 0
+    wrote_ns = state.writes.advances[-1].at_ns if state.writes.advances else 0
     blind_ns = (state.blind_spans[-1].until_ns or state.now_ns) if state.blind_spans else 0
     return state.now_ns - max(state.writes.since_ns, wrote_ns, blind_ns, status_resumed_ns(state))
 
@@ -434,7 +438,7 @@ _VERDICTS: Final = (
     _Row("silent_quorum", lambda f: f.quorum_is_silent, Writes.UNKNOWN, "Writes are probably stopped."),
     _Row("blocked_here", lambda f: f.all_seen_are_blocked and not f.is_connecting, Writes.UNKNOWN, _BLOCKED_HERE),
     _Row("still_blocked", lambda f: f.outage_goes_on, Writes.UNKNOWN, "No write has been seen since the outage began."),
-    _Row("unobserved", lambda f: not f.evidence.valid, Writes.UNKNOWN),
+    _Row("unobserved", lambda f: not f.evidence.valid_observers, Writes.UNKNOWN),
     _Row("electing", lambda f: f.leadership.exists is False or f.leader_has_gone, Writes.UNKNOWN),
     _Row("too_few", lambda f: f.quorum_is_lost, Writes.UNKNOWN),
     _Row("outdated", lambda f: f.stalled_since or f.index_has_fallen or f.ended_with_leader, Writes.UNKNOWN),

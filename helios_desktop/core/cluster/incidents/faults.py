@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
-from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, Span
+from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, FindingSpan
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
@@ -28,9 +28,9 @@ _AFTERMATH_NS: Final = 15 * NS
 _ENDINGS: Final = (Ending.EXPIRED, Ending.REMOVED, Ending.RESTARTED, Ending.RECOVERED)
 
 
-def runs(spans: Iterable[Span]) -> list[list[Span]]:
+def runs(spans: Iterable[FindingSpan]) -> list[list[FindingSpan]]:
     """Sort spans by their start, and split them into groups at each pause of more than `JOIN_NS`."""
-    groups: list[list[Span]] = []
+    groups: list[list[FindingSpan]] = []
     end_ns = 0
     for span in sorted(spans, key=lambda span: span.since_ns):
         if not groups or span.since_ns > end_ns + JOIN_NS:
@@ -40,7 +40,7 @@ def runs(spans: Iterable[Span]) -> list[list[Span]]:
     return groups
 
 
-def _end_ns(span: Span) -> int:
+def _end_ns(span: FindingSpan) -> int:
     return span.until_ns if span.is_past else max(span.until_ns, span.last_ns)
 
 
@@ -57,7 +57,7 @@ def covered_ns(periods: Iterable[RangeNs]) -> int:
 class _Candidate:
     """A run of spans with the same cause and member."""
 
-    def __init__(self, spans: Sequence[Span]) -> None:
+    def __init__(self, spans: Sequence[FindingSpan]) -> None:
         self.spans = spans
         self.rule = RULES[spans[0].cause]
         self.node = spans[0].node
@@ -85,7 +85,7 @@ _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
 """Candidates are cached, because only the last few spans of a long incident change from tick to tick."""
 
 
-def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault, ...]:
+def find_faults(spans: Sequence[FindingSpan], *, is_exact: bool = False) -> tuple[Fault, ...]:
     """Combine the spans of an incident into faults, each of which is a cause together with its symptoms.
 
     A span of a rule with `Scope.EFFECT` becomes a fault of its own only if no cause accounts for it.
@@ -117,10 +117,10 @@ def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault
     return tuple(sorted(faults, key=lambda fault: (fault.since_ns, fault.node)))
 
 
-def _candidates(spans: Sequence[Span]) -> Iterator[_Candidate]:
+def _candidates(spans: Sequence[FindingSpan]) -> Iterator[_Candidate]:
     refutations = [span for span in spans if span.is_past and RULES[span.cause].refutes]
 
-    def corrected(span: Span) -> Span:
+    def corrected(span: FindingSpan) -> FindingSpan:
         for other in refutations:
             is_refuted = span.cause in RULES[other.cause].refutes and span.node == other.node and not span.is_past
             if is_refuted and other.since_ns <= span.found_ns <= other.until_ns:
@@ -212,7 +212,7 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
     )
 
 
-def _last_span(root: _Candidate, spans: Sequence[Span]) -> Span:
+def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
     """Return the span with the end of a fault. An uptime dates that better than the monitor's next connection does."""
     last = max(spans, key=lambda span: span.until_ns)
     after_ns = max(last.until_ns - CALM_NS, *(span.since_ns for span in spans))

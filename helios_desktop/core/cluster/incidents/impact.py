@@ -44,8 +44,8 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     if tick.is_exact:  # such ticks are not seconds
         return incident
 
-    rises = tick.facts.state.writes.rises
-    if rises and rises[-1].after_ns > incident.since_ns:
+    advances = tick.facts.state.writes.advances
+    if advances and advances[-1].after_ns > incident.since_ns:
         incident = replace(incident, wrote=True)
     if writes is Writes.SLOW:
         incident = replace(incident, slow_s=incident.slow_s + 1)
@@ -105,7 +105,7 @@ def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
             continue
 
         clue = Clue(kind=ELECTED_CLUE, node=span.leader, at_ns=span.elected_ns or span.since_ns)
-        observer = facts.evidence.valid.get(span.leader)
+        observer = facts.evidence.valid_observers.get(span.leader)
         if observer and observer.report.role and observer.report.has_role(Role.LEADER):
             term = "" if span.term is None else f" in term {span.term}"
             text = f"{span.leader} reports that it leads{term}."
@@ -116,7 +116,7 @@ def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
 def _kept_running(incident: Incident, facts: Facts) -> Iterator[Clue]:
     """Yield a clue for each member whose uptime, reported after its fault, goes back to before the fault."""
     for fault in incident.faults:
-        observer = facts.evidence.valid.get(fault.node)
+        observer = facts.evidence.valid_observers.get(fault.node)
         start = None if observer is None else observer.report.started_ns
         if start is None or not fault.until_ns:
             continue

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.rules.facts import KEEP_FIRING_NS, Facts
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Ending, Span
+from helios_desktop.core.model.incident import Ending, FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
@@ -39,7 +39,7 @@ class TickFindings:
         findings: The results of `Rule.find`, in the order of the rules.
 
     Attributes:
-        spans: A new span for each finding and member, by `Span.key`. Causes come before effects.
+        spans: A new span for each finding and member, by `FindingSpan.key`. Causes come before effects.
         findings: Each new span, paired with its finding.
         is_exact: The source reports each change at its true time, so that nothing happens between two ticks.
     """
@@ -48,14 +48,14 @@ class TickFindings:
         self.facts = facts
         self.now_ns = facts.now_ns
         self.is_exact = facts.evidence.capabilities.has_hindsight
-        self.spans: dict[tuple[object, ...], Span] = {}
-        self.findings: list[tuple[Span, Finding]] = []
+        self.spans: dict[tuple[object, ...], FindingSpan] = {}
+        self.findings: list[tuple[FindingSpan, Finding]] = []
         for finding in findings:
             for span in self._new_spans(finding):
                 self.spans.setdefault(span.key, span)
                 self.findings.append((span, finding))
 
-    def continued(self, span: Span) -> Span:
+    def continued(self, span: FindingSpan) -> FindingSpan:
         """Return an earlier span, extended if its rule has fired again at this tick, and otherwise closed.
 
         Missing data does not end a span: the span is returned unchanged if the current reports could not show its
@@ -70,12 +70,12 @@ class TickFindings:
         would_be_found = self.is_exact or RULES[span.cause].is_visible(self.facts, span.node)
         return self._ended(span) if would_be_found or self._is_replaced(span) else span
 
-    def _observed_ns(self, span: Span, most_ns: int) -> int:
+    def _observed_ns(self, span: FindingSpan, most_ns: int) -> int:
         """Return how much of the time since the span was last found counts as observed."""
         gap_ns = max(0, self.now_ns - span.last_ns)
         return gap_ns if self.is_exact else min(gap_ns, most_ns)
 
-    def _extended(self, span: Span, new_span: Span) -> Span:
+    def _extended(self, span: FindingSpan, new_span: FindingSpan) -> FindingSpan:
         if new_span.value is None:
             is_milder = bool(span.value)
         else:
@@ -93,7 +93,7 @@ class TickFindings:
             value=measurement.value,
         )
 
-    def _ended(self, span: Span) -> Span:
+    def _ended(self, span: FindingSpan) -> FindingSpan:
         observed_ns = self._observed_ns(span, NS)
         span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
 
@@ -104,7 +104,7 @@ class TickFindings:
         is_end_seen = self.is_exact or (was_just_found and not is_return_unseen)
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
-    def remembered(self) -> tuple[Span, ...]:
+    def remembered(self) -> tuple[FindingSpan, ...]:
         """Return the new `ClusterState.recent_findings`: the latest spans per rule and member, up to 10 min old."""
         recent = self.facts.state.recent_findings
         latest = {(span.cause, span.node, span.is_past): span for span in recent}
@@ -115,7 +115,7 @@ class TickFindings:
             latest[key] = replace(span, since_ns=since_ns)
         return tuple(span for span in latest.values() if self.now_ns - span.last_ns <= _REMEMBERED_NS)
 
-    def _new_spans(self, finding: Finding) -> Iterator[Span]:
+    def _new_spans(self, finding: Finding) -> Iterator[FindingSpan]:
         rule = RULES[finding.cause]
         now_ns = self.now_ns
         since_ns = now_ns if finding.since_ns is None else min(finding.since_ns, now_ns)
@@ -134,7 +134,7 @@ class TickFindings:
             member = self.facts.members.get(node) if can_be_lost else None
             is_lost = member is not None and member.is_lost
             is_begin_seen = (member is None or member.is_begin_seen) and self._is_begin_seen(finding, is_lost=is_lost)
-            span = Span(
+            span = FindingSpan(
                 cause=finding.cause,
                 node=node,
                 severity=severity,
@@ -168,13 +168,13 @@ class TickFindings:
                 return span.leader if is_recent else None
         return None
 
-    def _is_replaced(self, span: Span) -> bool:
+    def _is_replaced(self, span: FindingSpan) -> bool:
         """Return whether the rules now say something else about the member, which hides the old finding."""
         is_cause = RULES[span.cause].scope is Scope.CAUSE
         member_spans = (other for other in self.spans.values() if other.node == span.node)
         return any(other.cause == span.cause or (is_cause and other.is_lost) for other in member_spans)
 
-    def _ending(self, span: Span) -> Ending:
+    def _ending(self, span: FindingSpan) -> Ending:
         rule = RULES[span.cause]
         state = self.facts.state
         if rule.is_permanent:

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import MemberHealth
-from helios_desktop.core.model.incident import Span
+from helios_desktop.core.model.incident import FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS
@@ -45,7 +45,7 @@ class Facts:
         """The time by which the latest outage, even if it is over, had certainly begun; None without any outage."""
         return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
-    def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> Span | None:
+    def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> FindingSpan | None:
         """Return a matching finding of an earlier tick; None if there is none.
 
         A rule can then use a lower threshold, so that it does not flap. Findings made in hindsight do not count.
@@ -61,7 +61,7 @@ class Facts:
                 return span
         return None
 
-    def during_loss(self, node: str, cause: str) -> Span | None:
+    def during_loss(self, node: str, cause: str) -> FindingSpan | None:
         """Return a finding that the rule named `cause` has made about `node` since the member was lost; else None.
 
         `node` must be a key of `members`. The loss began at the member's `MemberHealth.since_ns`.

@@ -37,7 +37,7 @@ def unknown_members(facts: Facts, node: str) -> list[str]:
     """
     lists = {
         other: {member.id for member in observer.report.members.value}
-        for other, observer in facts.evidence.valid.items()
+        for other, observer in facts.evidence.valid_observers.items()
         if observer.report.members is not None
     }
     if facts.evidence.capabilities.spreads_membership or node not in lists:

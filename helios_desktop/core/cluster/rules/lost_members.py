@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.rule import is_back
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue, Span
+from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue, FindingSpan
 from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 
@@ -48,7 +48,7 @@ def is_awaited(facts: Facts, node: str) -> bool:
 
     additions_ns = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]
     is_unreachable = facts.members[node].reachability is Reachability.UNREACHABLE
-    is_absent = is_unreachable and node not in facts.evidence.valid
+    is_absent = is_unreachable and node not in facts.evidence.valid_observers
     if not (additions_ns and is_absent):
         return not facts.state.members[node].is_started
 
@@ -111,7 +111,7 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
         if not absence.is_lost or facts.now_ns - absence.last_ns >= CALM_NS:
             continue
         node = absence.node
-        observer = facts.evidence.valid.get(node)
+        observer = facts.evidence.valid_observers.get(node)
         if observer is None or observer.report.started_ns is None or not is_back(facts, node):
             continue
 
@@ -132,7 +132,7 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
             )
 
 
-def _proved_cause(absence: Span, observer: ObserverState, others: Sequence[Span]) -> str:
+def _proved_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
     """Return why a member was lost whose process has kept running; "" if that is unknown, or `others` have said it."""
     if any(span.is_past for span in others):
         return ""
@@ -146,12 +146,12 @@ def _proved_cause(absence: Span, observer: ObserverState, others: Sequence[Span]
     return "frozen" if was_silent and is_undecided else ""
 
 
-def standing_index_clues(facts: Facts, kind: str) -> tuple[Clue, ...]:
+def unchanged_index_clues(facts: Facts, kind: str) -> tuple[Clue, ...]:
     """Return, as a clue of the rule `kind`, the latest status of a member whose commit index stands still, if any."""
-    for node, observer in facts.evidence.valid.items():
+    for node, observer in facts.evidence.valid_observers.items():
         latest = observer.report.status
-        standing = unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")
-        if latest is not None and len(standing) > 1 and latest.value.commit_index is not None:
+        unchanged = unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")
+        if latest is not None and len(unchanged) > 1 and latest.value.commit_index is not None:
             role = facts.state.role_text(latest.value.role)
             index = count_text(latest.value.commit_index)
             text = f"{node} is {role}; its commit index is still {index}."

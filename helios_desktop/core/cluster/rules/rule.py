@@ -161,7 +161,7 @@ def is_back(facts: Facts, node: str) -> bool:
 
 
 def _is_seen(facts: Facts, node: str) -> bool:
-    return takes_part(facts, node) or node in facts.evidence.valid
+    return takes_part(facts, node) or node in facts.evidence.valid_observers
 
 
 def is_measured(facts: Facts, node: str) -> bool:
@@ -296,7 +296,7 @@ class Rule:
             facts: The input of the rules. Without any valid report, the result is False.
             node: The member, for `can_see`. For "" (the cluster) or a former member, any valid report is enough.
         """
-        return bool(facts.evidence.valid) and (node not in facts.members or self.can_see(facts, node))
+        return bool(facts.evidence.valid_observers) and (node not in facts.members or self.can_see(facts, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
         """Return the entry of `variants` that an incident's clues select; an empty `Variant` if they select none.

@@ -259,9 +259,9 @@ def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFa
     # Only the campaigns show that it had no leader. The line with which it found one can be missing.
     until_ns = min(gap.until_ns, evidence[-1].line.last_ns + 2 * timers.longest_ns + NS)
     gap = _Gap(gap.run, gap.before, gap.after, evidence[0].at_ns, until_ns)
-    witness = _leader_meanwhile(past, member, gap)
+    peer_view = _leader_meanwhile(past, member, gap)
     is_same_term = gap.before is not None and gap.after is not None and gap.before.term == gap.after.term
-    if witness is None and is_same_term and len(evidence) > 2:
+    if peer_view is None and is_same_term and len(evidence) > 2:
         text = f"{name} has no contact with the leader. The logs do not show whether the other members have."
         return LoggedFault(
             cause="no_quorum_logged",
@@ -271,24 +271,24 @@ def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFa
             text=text,
             lines=(evidence[0].line,),
         )
-    if witness is None or member not in past.config(witness.member, until_ns).voters:
+    if peer_view is None or member not in past.config(peer_view.member, until_ns).voters:
         return None
 
     since_ns = timers.contact_ended(gap.since_ns).latest if timeout else gap.since_ns
-    if witness.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader
-        since_ns = witness.since_ns
+    if peer_view.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader
+        since_ns = peer_view.since_ns
     elif gap.before is not None and gap.before.leader == member:
-        since_ns = min(since_ns, timers.contact_ended(witness.since_ns).latest)
+        since_ns = min(since_ns, timers.contact_ended(peer_view.since_ns).latest)
     if not (gap.after or gap.run.end) and until_ns >= past.end_ns - 2 * timers.longest_ns:
         until_ns = NEVER
 
-    leader = past.name(witness.leader)
-    first_ns = max(gap.since_ns, witness.since_ns)
+    leader = past.name(peer_view.leader)
+    first_ns = max(gap.since_ns, peer_view.since_ns)
     arrivals = _arrivals(past, member, first_ns, gap.until_ns)
     # A later request can have waited in a buffer, and shows that the partition is over.
     prompt_ns = min(first_ns + 2 * timers.longest_ns + DELAY_NS, (first_ns + gap.until_ns) // 2)
     reached = {entry.own: entry for entry in arrivals if entry.at_ns <= prompt_ns}
-    if witness.leader in reached:
+    if peer_view.leader in reached:
         text = f"The messages of {name} reach the leader {leader}, but those of the leader do not reach {name}."
         cause = "partitioned"
         is_probable = True
@@ -303,7 +303,7 @@ def _cut_off(past: ClusterPast, timeline: MemberTimeline, gap: _Gap) -> LoggedFa
         until_ns = min([until_ns, *(entry.at_ns for entry in arrivals)])
 
     first_and_last = [evidence[0], evidence[-1]] if len(evidence) > 1 else evidence
-    evidence = [*reached.values(), *first_and_last, witness.first]
+    evidence = [*reached.values(), *first_and_last, peer_view.first]
     return _loss(cause, name, (since_ns, until_ns), text, evidence, is_probable=is_probable)
 
 

@@ -43,7 +43,7 @@ class Timers:
         return TimeBounds(earliest_ns, latest_ns)
 
 
-class RaftState(NamedTuple):
+class TermAndLeader(NamedTuple):
     """The term and the leader of a member from `at_ns` on. They are 0 and "" if there is none, or if unknown."""
 
     at_ns: int
@@ -82,7 +82,7 @@ class Run:
     term: int = 0
     shows_raft: bool = False
     """Its lines include the level of elections and new connections, so that their absence means something."""
-    states: list[RaftState] = field(default_factory=list)
+    states: list[TermAndLeader] = field(default_factory=list)
 
 
 @dataclass(slots=True, eq=False)
@@ -319,7 +319,7 @@ class _Follower:
         else:
             term = first.term
         self._stays.append(Stay(self._own, run, term, leader, entry, run.since_ns, is_begin_seen=False))
-        run.states[:] = [RaftState(run.since_ns, entry, term, leader)]
+        run.states[:] = [TermAndLeader(run.since_ns, entry, term, leader)]
         if first.tag is not Tag.HANDS_OVER:
             self._leave(first)
 
@@ -363,4 +363,4 @@ class _Follower:
     def _set(self, entry: LineEntry, term: int, leader: str) -> None:
         states = self._run.states
         if not states or states[-1].term != term or states[-1].leader != leader:
-            states.append(RaftState(entry.at_ns, entry, term, leader))
+            states.append(TermAndLeader(entry.at_ns, entry, term, leader))

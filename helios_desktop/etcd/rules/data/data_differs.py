@@ -43,7 +43,7 @@ def _by_hashes(facts: Facts) -> Finding | None:
 
 
 def _by_revisions(facts: Facts) -> Finding | None:
-    reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
+    reports = {node: observer.report for node, observer in facts.evidence.valid_observers.items()}
     revisions = {pair for report in reports.values() for pair in _revisions(report)}
     if len(dict(revisions)) == len(revisions):
         return None  # each position has one revision
@@ -102,7 +102,7 @@ def _by_alarm(facts: Facts) -> Finding | None:
 
 
 def _is_compared(facts: Facts, node: str) -> bool:
-    reports = {member: observer.report for member, observer in facts.evidence.valid.items()}
+    reports = {member: observer.report for member, observer in facts.evidence.valid_observers.items()}
     own = reports.pop(node, None)
     if own is None:
         return False

@@ -12,7 +12,7 @@ from helios_desktop.core.model.formatting import count_text, rough_age_text, siz
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.etcd.rules.metrics import measured_members
-from helios_desktop.etcd.rules.trend import steady_rise
+from helios_desktop.etcd.rules.trend import steady_growth
 from helios_protocol.timestamps import NS
 
 _MANY: Final = 10_000  # our choice: in our run, 40 000 watchers doubled a member's memory
@@ -24,12 +24,12 @@ def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
     """Return the sample from which the watchers have risen; None if they have not."""
     margin = 2 if is_open else 1
     for span_ns, (least, share) in _LEAKS.items():
-        rise = steady_rise(report.trend, lambda usage: usage.watchers, span_ns)
-        if rise is None:
+        growth = steady_growth(report.trend, lambda usage: usage.watchers, span_ns)
+        if growth is None:
             continue
-        min_rise = max(least, share * (rise.first.watchers or 0))
-        if rise.per_ns * span_ns >= min_rise / margin:
-            return rise.first
+        min_growth = max(least, share * (growth.first.watchers or 0))
+        if growth.per_ns * span_ns >= min_growth / margin:
+            return growth.first
 
     first = report.trend[0]
     last = report.measurements[-1]

@@ -15,7 +15,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _has_other_cause(facts: Facts, node: str) -> bool:
-    report = facts.evidence.valid[node].report
+    report = facts.evidence.valid_observers[node].report
     latest = facts.evidence.measurements(node)[-2:]
     if covers(facts, standstill(facts, report)):
         return True

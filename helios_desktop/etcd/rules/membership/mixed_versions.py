@@ -28,7 +28,7 @@ def _versions(facts: Facts) -> dict[str, tuple[int, ...]]:
 
 def _running_since_ns(facts: Facts, node: str) -> int:
     """Return a time since which the process has certainly run. Without its uptime, that is the time of connecting."""
-    observer = facts.evidence.valid[node]
+    observer = facts.evidence.valid_observers[node]
     start = observer.report.started_ns
     opened_ns = observer.connection.opened_ns
     if start is not None and start.at_ns >= (opened_ns or 0):
@@ -58,7 +58,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         Clue(
             kind=f"mixed_versions:{version}",
             text=f"{nodes[0]} reports the version {version}.",
-            message=facts.evidence.valid[nodes[0]].report.last_report,
+            message=facts.evidence.valid_observers[nodes[0]].report.last_report,
         )
         for version, nodes in nodes_by_version.items()
     )

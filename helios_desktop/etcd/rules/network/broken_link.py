@@ -87,7 +87,7 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
 
     settled_ns = last.links_since_ns - _FIRST_LINK_NS
     sound_members = set()
-    for member, observer in evidence.valid.items():
+    for member, observer in evidence.valid_observers.items():
         has_reported = observer.report.reported_ns > report.measurements[-2].at_ns
         start = observer.report.started_ns
         is_settled = start is None or start.value <= settled_ns

@@ -10,7 +10,7 @@ from helios_desktop.core.model.health import Finding
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
-        reports = member.id in facts.evidence.valid or facts.evidence.measurements(member.id)
+        reports = member.id in facts.evidence.valid_observers or facts.evidence.measurements(member.id)
         if facts.evidence.capabilities.reports_measurements and reports and member.reason is not None:
             yield loss(member, member.reason.text)
 

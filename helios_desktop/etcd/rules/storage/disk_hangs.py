@@ -62,7 +62,7 @@ def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Mea
 
     if report.has_role(Role.LEADER):
         return True
-    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
+    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid_observers else ()
     if any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
         return True
 

@@ -16,7 +16,7 @@ from helios_desktop.core.model.incident import CALM_NS, Clue
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
-from helios_desktop.etcd.rules.trend import SteadyRise, steady_rise
+from helios_desktop.etcd.rules.trend import SteadyGrowth, steady_growth
 from helios_protocol.timestamps import DAY_NS, MINUTE_NS, NS
 
 KEYS: Final = "keys"
@@ -90,7 +90,7 @@ class SpaceUse(NamedTuple):
 
 
 class _Forecast(NamedTuple):
-    rise: SteadyRise
+    growth: SteadyGrowth
     left_ns: int
 
 
@@ -109,13 +109,13 @@ def fullest(facts: Facts) -> tuple[float, str]:
 def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
     """Return when the database is full if it grows as in that time. New data first fills the gaps in the file."""
     latest = report.measurements[-1]
-    rise = steady_rise(report.trend, lambda usage: usage.used_bytes, span_ns)
-    if rise is None and is_open:
+    growth = steady_growth(report.trend, lambda usage: usage.used_bytes, span_ns)
+    if growth is None and is_open:
         # Frequent compactions can hide a growth for a while. It is not over as long as the file keeps growing.
-        rise = steady_rise(report.trend, lambda usage: usage.size_bytes, span_ns)
-    if rise is None or latest.used_bytes is None or not latest.quota_bytes:
+        growth = steady_growth(report.trend, lambda usage: usage.size_bytes, span_ns)
+    if growth is None or latest.used_bytes is None or not latest.quota_bytes:
         return None
-    return _Forecast(rise, round(max(0, latest.quota_bytes - latest.used_bytes) / rise.per_ns))
+    return _Forecast(growth, round(max(0, latest.quota_bytes - latest.used_bytes) / growth.per_ns))
 
 
 def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
@@ -139,8 +139,8 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
 
 def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> bool:
     """Return whether the next compactions may end a growth in time."""
-    first, last, _per_ns = forecast.rise
-    content = _rise_content(report, forecast.rise)
+    first, last, _per_ns = forecast.growth
+    content = _late_growth_content(report, forecast.growth)
     is_key_flood = content is not None and content.kind == KEYS and not content.is_probable
     if is_key_flood or last.compact_revision == 0:
         return False
@@ -153,7 +153,7 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
 
     # After the rate of writes has risen, the history grows for as long as it is kept.
     earlier = [usage for usage in report.trend if usage.at_ns <= first.at_ns]
-    return steady_rise(earlier, lambda usage: usage.used_bytes, span_ns) is None
+    return steady_growth(earlier, lambda usage: usage.used_bytes, span_ns) is None
 
 
 def _left_text(left_ns: int) -> str:
@@ -177,11 +177,11 @@ def forecast_text(report: MemberReport) -> str:
     return _left_text(forecast.left_ns)
 
 
-def _rise_content(report: MemberReport, rise: SteadyRise) -> SpaceUse | None:
-    """Return what was added after the first third of a rise, in which a client may have created its keys."""
-    since_ns = (2 * rise.first.at_ns + rise.last.at_ns) // 3
+def _late_growth_content(report: MemberReport, growth: SteadyGrowth) -> SpaceUse | None:
+    """Return what was added after the first third of a growth, in which a client may have created its keys."""
+    since_ns = (2 * growth.first.at_ns + growth.last.at_ns) // 3
     first = next(usage for usage in report.trend if usage.at_ns >= since_ns)
-    return _growth_content(first, rise.last)
+    return _growth_content(first, growth.last)
 
 
 def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
@@ -265,7 +265,7 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     if not open_cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
         return
 
-    content = find_content(report) if threat is None else _rise_content(report, threat.rise)
+    content = find_content(report) if threat is None else _late_growth_content(report, threat.growth)
     if open_cause in _ROOT_CAUSES:
         cause = open_cause
     elif content is not None and content.cause:

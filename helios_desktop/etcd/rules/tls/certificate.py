@@ -38,7 +38,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _has_certificate(facts: Facts, node: str) -> bool:
-    observer = facts.evidence.valid.get(node)
+    observer = facts.evidence.valid_observers.get(node)
     return observer is not None and observer.report.certificate is not None
 
 

@@ -80,7 +80,7 @@ class Peers:
                 if len(self.live) < _MAX_RECORDERS:
                     self.live[name] = unpack(data, _decoder, "the key of a recorder")
             new_watched = self.live[name].watched if name in self.live else {}
-            self.changed.update(cluster for cluster, _standing in old_watched.items() ^ new_watched.items())
+            self.changed.update(cluster for cluster, _quality in old_watched.items() ^ new_watched.items())
 
         if name in self.live:
             self._seen[name] = data, now_s
@@ -199,10 +199,10 @@ class Coordinator:
 
     def _divide(self) -> None:
         """Decide again about the clusters for which something has changed."""
-        watched = {cluster.key: cluster.standing() for cluster in self.active if cluster.is_mine}
+        watched = {cluster.key: cluster.watch_quality() for cluster in self.active if cluster.is_mine}
         changed_keys = self._peers.changed
         self._peers.changed = set()
-        changed_keys.update(key for key, _standing in watched.items() ^ self._own.watched.items())
+        changed_keys.update(key for key, _quality in watched.items() ^ self._own.watched.items())
         self._own = Presence(self._own.configuration, watched)
 
         live = self._peers.live | {self.name: self._own}

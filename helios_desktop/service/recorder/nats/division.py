@@ -10,7 +10,7 @@ from msgspec import Struct
 WATCHERS: Final = 2
 
 
-class Standing(NamedTuple):
+class WatchQuality(NamedTuple):
     """How well a recorder knows a cluster that it watches. Greater is better.
 
     Attributes:
@@ -31,7 +31,7 @@ class Presence(Struct, frozen=True):
     """
 
     configuration: str
-    watched: dict[str, Standing]
+    watched: dict[str, WatchQuality]
 
 
 def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> bool:
@@ -60,7 +60,7 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:
     """Return the names of the recorders that watch a cluster. The first holds the lease for the cluster's alerts.
 
-    The highest `Standing` comes first, and rendezvous hashing breaks ties.
+    The highest `WatchQuality` comes first, and rendezvous hashing breaks ties.
 
     Args:
         cluster: The cluster's name in NATS, from `shared_name`.

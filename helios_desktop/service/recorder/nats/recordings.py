@@ -44,7 +44,7 @@ _DAMAGE: Final = (BadObjectMetaError, *MALFORMED)
 _log = logging.getLogger(__name__)
 
 
-class _Span(NamedTuple):
+class _RecordedSpan(NamedTuple):
     """A file has recorded [since_ns, until_ns) without a gap. In `data_slots`, the cluster sent data."""
 
     path: Path
@@ -191,7 +191,9 @@ class SharedRecordings:
             await jetstream.purge_stream(f"OBJ_{BUCKET}", subject=subject)
             await bucket.put(name, data)
 
-    async def _download(self, cluster: str, hour: int, folder: Path, since_ns: int, until_ns: int) -> list[_Span]:
+    async def _download(
+        self, cluster: str, hour: int, folder: Path, since_ns: int, until_ns: int
+    ) -> list[_RecordedSpan]:
         """Write a stored hour to the folder, and return its spans; none if it is missing or damaged."""
         name = _name_of(hour)
         # Version 0.2.0 had a bucket per cluster.
@@ -237,11 +239,11 @@ async def is_complete(journal: Path, since_ns: EpochNs, until_ns: EpochNs) -> bo
     return False
 
 
-def _covers(spans: Sequence[_Span], since_ns: int, until_ns: int) -> bool:
+def _covers(spans: Sequence[_RecordedSpan], since_ns: int, until_ns: int) -> bool:
     return any(span.since_ns - _SLACK_NS <= since_ns and until_ns <= span.until_ns + _SLACK_NS for span in spans)
 
 
-def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
+def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
     """Return what a file has of that time, in order. Raises `RecordingError`."""
     if not path.exists():
         return []
@@ -258,10 +260,10 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
             bounds[-1][1] = max(bounds[-1][1], at_ns)
             if line.kind is Kind.FRAME or line.status == HTTPStatus.OK:
                 slots.add(at_ns // _SLOT_NS)
-    return [_Span(path, first_ns, last_ns + 1, slots) for first_ns, last_ns in bounds]
+    return [_RecordedSpan(path, first_ns, last_ns + 1, slots) for first_ns, last_ns in bounds]
 
 
-def _unless_missed(spans: Sequence[_Span], others: Sequence[_Span]) -> list[_Span]:
+def _unless_missed(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
     """Return the spans without the slots in which only `others` got data: a watcher that is cut off still records."""
     slots_with_data = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
     parts = []
@@ -277,13 +279,13 @@ def _unless_missed(spans: Sequence[_Span], others: Sequence[_Span]) -> list[_Spa
     return [part for part in parts if part.since_ns < part.until_ns]
 
 
-def _whole_slots(span: _Span) -> range:
+def _whole_slots(span: _RecordedSpan) -> range:
     return range(-(-span.since_ns // _SLOT_NS), span.until_ns // _SLOT_NS)
 
 
-def _choose(spans: Sequence[_Span]) -> list[_Span]:
+def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
     """Return parts that cover the spans without overlap. They are few, because each change of file begins a run."""
-    parts: list[_Span] = []
+    parts: list[_RecordedSpan] = []
     while spans:
         since_ns = min(span.since_ns for span in spans)
         best = max((span for span in spans if span.since_ns <= since_ns + NS), key=lambda span: span.until_ns)
@@ -294,7 +296,7 @@ def _choose(spans: Sequence[_Span]) -> list[_Span]:
     return parts
 
 
-def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
+def _join(own: Sequence[_RecordedSpan], stored: Sequence[_RecordedSpan], target: Path) -> bool:
     """Write the spans to a new file; only `own` if the others are damaged. Return False if they are empty."""
     created_ns = time.time_ns()
     paths = list[Path]()

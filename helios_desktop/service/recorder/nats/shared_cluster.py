@@ -17,7 +17,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
 from helios_desktop.service.recorder.checks import why_not_observing
-from helios_desktop.service.recorder.nats.division import WATCHERS, Standing
+from helios_desktop.service.recorder.nats.division import WATCHERS, WatchQuality
 from helios_desktop.service.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
 from helios_desktop.service.recorder.nats.shared_alerts import SharedAlerts
 from helios_desktop.service.recorder.nats.shared_overview import describe_shared, pack_overview
@@ -120,7 +120,7 @@ class SharedCluster(ObservedCluster):
         """
         return self._runs("alerts")
 
-    def standing(self) -> Standing:
+    def watch_quality(self) -> WatchQuality:
         """Return how well this recorder knows the cluster.
 
         In the result, `has_data` means that the recorder knows the cluster's current state, and `is_warm` that
@@ -128,7 +128,7 @@ class SharedCluster(ObservedCluster):
         """
         monitor = self._monitor
         has_data = monitor is not None and not why_not_observing(monitor.state, monitor.now_ns())
-        return Standing(has_data, time.monotonic() - self._mine_since_s > WARM_S)
+        return WatchQuality(has_data, time.monotonic() - self._mine_since_s > WARM_S)
 
     def resume(self) -> None:
         """Assign the cluster to this recorder if its notification log on disk has alerts whose end is undelivered.

@@ -210,11 +210,11 @@ def test_replayed_status_is_no_evidence_for_the_present() -> None:
     driver.text("node1", PING_FRAME, Kind.SENT)
     numbered_status(driver, "node1", 8, 5)
     assert driver.observer("node1").connection.is_catching_up
-    assert "node1" not in Evidence(driver.state).valid
+    assert "node1" not in Evidence(driver.state).valid_observers
     numbered_status(driver, "node1", 12, 8)
     driver.frame("node1", "pong", None, boot="a", seq=13, prev=12)
     assert not driver.observer("node1").connection.is_catching_up
-    assert "node1" in Evidence(driver.state).valid
+    assert "node1" in Evidence(driver.state).valid_observers
 
 
 steps = st.lists(

@@ -3,12 +3,12 @@
 import pytest
 
 from helios_desktop.service.recorder.nats.coordinator import Peers
-from helios_desktop.service.recorder.nats.division import Presence, Standing
+from helios_desktop.service.recorder.nats.division import Presence, WatchQuality
 from helios_desktop.service.recorder.nats.storage import pack
 
 pytestmark = pytest.mark.slow
 
-ALIVE = pack(Presence("same", {"orders": Standing()}))
+ALIVE = pack(Presence("same", {"orders": WatchQuality()}))
 
 
 def test_silent_recorder_expires_but_not_because_the_reader_was_stalled() -> None:

@@ -5,10 +5,10 @@ from collections import Counter
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.service.recorder.nats.division import Presence, Standing, should_watch, watchers
+from helios_desktop.service.recorder.nats.division import Presence, WatchQuality, should_watch, watchers
 
-BEST = Standing(has_data=True, is_warm=True)
-_watched = st.dictionaries(st.just("orders"), st.builds(Standing, st.booleans(), st.booleans()))
+BEST = WatchQuality(has_data=True, is_warm=True)
+_watched = st.dictionaries(st.just("orders"), st.builds(WatchQuality, st.booleans(), st.booleans()))
 _presences = st.builds(Presence, st.sampled_from(["old", "new"]), _watched) | st.just(Presence("without it", {}))
 fleets = st.dictionaries(st.text("abcdef", min_size=1, max_size=3), _presences, min_size=1, max_size=8)
 

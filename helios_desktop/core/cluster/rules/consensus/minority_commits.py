@@ -13,14 +13,14 @@ from helios_desktop.core.model.incident import Clue
 
 def _find(facts: Facts) -> Iterator[Finding]:
     evidence = facts.evidence
-    for leader in filter(evidence.commits_without_majority, evidence.valid):
+    for leader in filter(evidence.commits_without_majority, evidence.valid_observers):
         lost = sum(
             bool(contact.is_lost) for peer, contact in evidence.contacts(leader).items() if peer in evidence.voters
         )
         detail = f"{len(evidence.voters) - lost} of {len(evidence.voters)} {facts.state.noun}s"
         text = f"{leader} still commits writes. They are lost if the others elect a leader of their own."
         kind = "minority_commits:half" if evidence.capabilities.commits_with_half else "minority_commits"
-        report = evidence.valid[leader].report.last_report
+        report = evidence.valid_observers[leader].report.last_report
         clue = Clue(kind=kind, text=f"The commit index of {leader} rose with only {detail}.", message=report)
         yield Finding(text=text, level=Health.CRITICAL, evidence=report, detail=detail, clues=(clue,))
 

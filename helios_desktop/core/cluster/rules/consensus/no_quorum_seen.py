@@ -6,7 +6,7 @@ Both look the same from here, so this is critical, but does not say that writes 
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.lost_members import standing_index_clues
+from helios_desktop.core.cluster.rules.lost_members import unchanged_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import members_text
@@ -22,11 +22,11 @@ def _find(facts: Facts) -> Iterator[Finding]:
         doubt = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
         yield Finding(
             nodes=tuple(sorted_names(blocked)),
-            text=facts.writes.text if evidence.valid.keys() & others else f"Writes are stopped, {doubt}.",
+            text=facts.writes.text if evidence.valid_observers.keys() & others else f"Writes are stopped, {doubt}.",
             level=Health.CRITICAL,
             since_ns=facts.outage_since_ns,
             detail="no leader" if is_leaderless else "no working leader",
-            clues=standing_index_clues(facts, "no_quorum_seen"),
+            clues=unchanged_index_clues(facts, "no_quorum_seen"),
         )
 
 

@@ -9,7 +9,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.commits import was_busy_at
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.lost_members import standing_index_clues
+from helios_desktop.core.cluster.rules.lost_members import unchanged_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
@@ -35,7 +35,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         count = lost_count
         phrase = "take no part"
 
-    is_observed = was_busy_at(evidence, since_ns) or evidence.valid.keys() <= facts.writes.blocked.keys()
+    is_observed = was_busy_at(evidence, since_ns) or evidence.valid_observers.keys() <= facts.writes.blocked.keys()
     is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
 
     outage = facts.state.outages[-1] if facts.state.outages else None
@@ -53,7 +53,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         severity=Severity.CRITICAL if is_due else Severity.WARNING,
         since_ns=since_ns,
         detail=f"{count} of {len(evidence.voters)} {facts.state.noun}s {phrase}",
-        clues=standing_index_clues(facts, "silent_quorum"),
+        clues=unchanged_index_clues(facts, "silent_quorum"),
     )
 
 

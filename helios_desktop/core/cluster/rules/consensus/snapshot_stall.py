@@ -33,7 +33,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             yield Finding(
                 text=f"The log of {leader} began at 1 again. Commits resume when it passes {index}.",
                 level=Health.CRITICAL,
-                evidence=evidence.valid[leader].report.last_report,
+                evidence=evidence.valid_observers[leader].report.last_report,
                 since_ns=facts.outage_since_ns,
                 detail=f"{leader}, at index {index}",
                 value=status.commit_index,

@@ -13,7 +13,7 @@ from helios_desktop.core.model.report import MemberReport, Role
 def _find(facts: Facts) -> Iterator[Finding]:
     leaders = {
         node: observer.report
-        for node, observer in sorted(facts.evidence.valid.items())
+        for node, observer in sorted(facts.evidence.valid_observers.items())
         if observer.report.has_role(Role.LEADER)
     }
     for (node, first), (other, second) in combinations(leaders.items(), 2):
@@ -47,7 +47,7 @@ def _voters(report: MemberReport) -> set[str]:
 
 def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
     """Return whether a majority of a leader's own list has followed it since then. A cut-off leader has none."""
-    report = facts.evidence.valid[leader].report
+    report = facts.evidence.valid_observers[leader].report
     commit_indices = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
     if not commit_indices:
         return False

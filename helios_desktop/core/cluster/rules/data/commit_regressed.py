@@ -6,19 +6,19 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.incident import Span
+from helios_desktop.core.model.incident import FindingSpan
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    valid = facts.evidence.valid
-    snapshots = (observer.report.snapshot.value for observer in valid.values() if observer.report.snapshot)
-    may_have_snapshot = facts.leadership.leader not in valid or any(snapshot.index for snapshot in snapshots)
+    observers = facts.evidence.valid_observers
+    snapshots = (observer.report.snapshot.value for observer in observers.values() if observer.report.snapshot)
+    may_have_snapshot = facts.leadership.leader not in observers or any(snapshot.index for snapshot in snapshots)
     # On the Go server, the indices fall after a snapshot: see `snapshot_stall`.
     if not (facts.evidence.capabilities.restarts_log and may_have_snapshot) or facts.writes.writes is Writes.WORKING:
         yield from find_regressions(facts, lambda node: facts.recent(node, "commit_regressed"))
 
 
-def find_regressions(facts: Facts, last_finding: Callable[[str], Span | None]) -> Iterator[Finding]:
+def find_regressions(facts: Facts, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
     """Yield a finding for each member whose commit index is below an earlier one of the same process.
 
     Args:
@@ -26,7 +26,7 @@ def find_regressions(facts: Facts, last_finding: Callable[[str], Span | None]) -
         last_finding: Takes a member id, and returns the span of its previous finding, or None, as `Facts.recent` does.
             The span's `value` supplies the highest commit index after the status that showed it has been dropped.
     """
-    for node, observer in facts.evidence.valid.items():
+    for node, observer in facts.evidence.valid_observers.items():
         report = observer.report
         # Before this connection, it may have been another process.
         opened_ns = observer.connection.opened_ns or 0

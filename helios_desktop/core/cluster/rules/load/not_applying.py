@@ -15,7 +15,7 @@ _STUCK_NS: Final = 9 * NS // 2
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    for node, observer in facts.evidence.valid.items():
+    for node, observer in facts.evidence.valid_observers.items():
         report = observer.report
         status = facts.evidence.status(node)
         if status is None or not status.unapplied or not report.statuses:

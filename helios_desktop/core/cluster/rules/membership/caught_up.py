@@ -15,7 +15,7 @@ CAUGHT_UP_NS: Final = 60 * NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    for node, observer in facts.evidence.valid.items():
+    for node, observer in facts.evidence.valid_observers.items():
         role = observer.report.role
         known = facts.state.nodes.get(node)
         if role is None or role.value is not Role.LEARNER or facts.now_ns - role.at_ns < CAUGHT_UP_NS:

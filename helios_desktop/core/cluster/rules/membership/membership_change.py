@@ -45,10 +45,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
     clues = [Clue(kind=clue_kind, text=text), *marks]
     clues += local_clues(facts, "membership_change", "")
-    for node in sorted({change.node for change in recent} & facts.evidence.valid.keys()):
+    for node in sorted({change.node for change in recent} & facts.evidence.valid_observers.keys()):
         if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
             clue_text = f"{node} gets the data as a snapshot."
-            report = facts.evidence.valid[node].report
+            report = facts.evidence.valid_observers[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=clue_text, message=report.measured))
 
     yield Finding(text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=detail, clues=tuple(clues))

@@ -39,7 +39,7 @@ def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
 
 
 def _repeated_dropouts(facts: Facts, leader: str) -> Iterator[Finding]:
-    found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid if node != leader}
+    found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid_observers if node != leader}
     if not any(takes_part(facts, node) and not times_ns for node, times_ns in found.items()):
         return  # the leader itself may stall
     for node, times_ns in found.items():
@@ -47,7 +47,7 @@ def _repeated_dropouts(facts: Facts, leader: str) -> Iterator[Finding]:
             yield Finding(
                 nodes=(node,),
                 text=f"{node} keeps losing contact with {leader} for a moment.",
-                evidence=facts.evidence.valid[node].report.last_report,
+                evidence=facts.evidence.valid_observers[node].report.last_report,
                 since_ns=times_ns[0],
                 is_probable=True,
                 lingers_ns=facts.now_ns - times_ns[-1],
