@@ -54,7 +54,7 @@ def test_only_http_request_to_etcd_is_for_its_metrics() -> None:
         name for name in files_with(r"(import|from) (aiohttp|h11)|HttpClient|urlopen") if name.startswith(ETCD)
     } == {f"{ETCD}/scraper.py"}
     sent = calls_of(SOURCES[f"{ETCD}/scraper.py"], "Request")
-    assert sent == ["h11.Request(method='GET', target='/metrics', headers=asked)"]
+    assert sent == ["h11.Request(method='GET', target='/metrics', headers=request_headers)"]
     assert files_with(r"/v[23]/") == {f"{ETCD}/responses.py"}  # the names of observations
 
 

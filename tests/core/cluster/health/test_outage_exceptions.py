@@ -145,7 +145,7 @@ def test_outage_of_a_busy_cluster_lasts_until_its_next_write_whatever_its_exact_
     outage = replace(outage, began_ns=TimeBounds(outage.began_ns.earliest, outage.began_ns.latest + delay_ns))
     last_write = state.writes.advances[-1]
     next_write = replace(last_write, after_ns=at(55), at_ns=at(60), progress=last_write.progress + 1)
-    writes = replace(state.writes, rises=(*state.writes.advances, next_write))
+    writes = replace(state.writes, advances=(*state.writes.advances, next_write))
     state = replace(state, now_ns=at(60), outages=(outage,), writes=writes)
 
     (outage,) = update_outages(Evidence(state), Leadership(), WriteVerdict(), is_elected=False)
