@@ -221,7 +221,7 @@ class Watch:
 
     def _handle_refusals(self) -> None:
         """Report each rejection once, and stop if all servers wait for a login that nobody can give any more."""
-        observers = self._monitor.state.observers.values()
+        observers = self._monitor.state.active_observers
         for observer in observers:
             if needs_user(observer.connection.cause, has_worked=False):
                 if self._refusals.get(observer.name) is not observer.connection.cause:

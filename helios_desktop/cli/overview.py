@@ -47,7 +47,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
             # Without the detail, whose durations change each second. A pause of the clients is no change either.
             causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
-            content = health.headline, writes, health.tolerance, causes, rows, tunnel_doubt(state.observers.values())
+            content = health.headline, writes, health.tolerance, causes, rows, tunnel_doubt(state.active_observers)
             if content != shown:
                 # Scripts take the first line of a paragraph for the headline.
                 heading = map(escaped_line, (health.headline, health.detail))

@@ -53,7 +53,7 @@ class ViewState:
     @property
     def is_live(self) -> bool:
         """Whether any server still reports."""
-        is_reporting = any(not observer.freshness.is_stale for observer in self.state.observers.values())
+        is_reporting = any(not observer.freshness.is_stale for observer in self.state.active_observers)
         return is_reporting and not is_state_old(self.state, self.now_ns)
 
     @cached_property

@@ -63,7 +63,7 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     if state.mixes_simulation and state.is_simulated:
         return ConditionReport((), frozenset({"incident", "observer_lost"}), {})
 
-    expected = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
+    expected = [observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer, state)]
     are_all_lost = len(missing) == len(expected)
 
@@ -105,7 +105,7 @@ def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, trouble
     if kind == "observer_lost":
         if subject in state.observers:
             return is_reporting(state.observers[subject]) or state.is_removed(state.observers[subject])
-        return any(map(is_reporting, state.observers.values()))
+        return any(map(is_reporting, state.active_observers))
 
     health = state.health
     incidents = [incident for incident in state.open_incidents if may_continue(incident, troubles)]
@@ -199,6 +199,11 @@ def _lost_observers(
     state: ClusterState, missing: list[ObserverState], lost_nodes: AbstractSet[str], *, are_all_lost: bool
 ) -> Iterator[Condition]:
     """Find the servers that are lost, unless the incident of a member in `lost_nodes` explains that."""
+    if state.watches_only_removed and not state.is_disconnected:
+        text = "No present member is watched: the state of the cluster is unknown. Add the members' addresses."
+        yield _observer_lost("", text, Severity.CRITICAL, None)
+        return
+
     if are_all_lost and any(observer.node not in lost_nodes for observer in missing):
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
@@ -211,14 +216,12 @@ def _lost_observers(
 
     # A server that has never reported can be that of any lost member whose own server is unknown.
     nameless_count = sum(observer.node is None for observer in missing)
-    nodes_without_server = lost_nodes - {observer.node for observer in state.observers.values()}
+    nodes_without_server = lost_nodes - {observer.node for observer in state.active_observers}
     are_nameless_explained = nameless_count <= len(nodes_without_server)
 
     for observer in missing:
         if observer.node in lost_nodes or (observer.node is None and are_nameless_explained):
             continue  # the incident explains it
-        if state.is_removed(observer):
-            continue
 
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
         doubt = tunnel_doubt([observer]) or lateness_doubt(state)

@@ -74,7 +74,7 @@ class AlertCheck:
 
         An incident stays open without data, so its active alert then does not prove that the trouble continues.
         """
-        return alert.kind != "incident" or any(map(is_reporting, self.state.observers.values()))
+        return alert.kind != "incident" or any(map(is_reporting, self.state.active_observers))
 
     def is_current(self, alert: Alert) -> bool:
         """Return whether the condition of an active alert still holds.

@@ -43,6 +43,7 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
         term=pending.term,
         commit_index=pending.commit_index,
         started_ns=_start_times(state),
+        nodes_by_server=_nodes_by_server(state) if members else {},
     )
     if not state.leaderships:
         return seen
@@ -85,6 +86,7 @@ def compare_with_last_run(
         seen = _decode(observation)
     if seen is None or state.is_simulated:
         return state, tuple(events)
+    state = replace(state, earlier_nodes=seen.nodes_by_server)
 
     if seen.members and state.members and state.members.keys().isdisjoint(seen.members) and not _hides_members(state):
         # A stray node may have responded first, so the others get time. If none is known, there is nothing to compare.
@@ -95,7 +97,7 @@ def compare_with_last_run(
             return state, tuple(events)
         body = OtherCluster(tuple(state.members))
         event = inferred("unknown_members", "", body, observation, before=None)
-        return replace(state, last_seen=None), (*events, replace(event, after_ns=seen.at_ns))
+        return replace(state, last_seen=None, earlier_nodes={}), (*events, replace(event, after_ns=seen.at_ns))
 
     all_events: list[Event] = []
     for event in events:
@@ -156,6 +158,15 @@ def _commit_index(state: ClusterState) -> int:
     return max((node.commit_index or 0 for node in state.nodes.values()), default=0)
 
 
+def _nodes_by_server(state: ClusterState) -> dict[str, str]:
+    nodes = {}
+    for name, observer in state.observers.items():
+        node = state.last_known_node(observer)
+        if node is not None and (node in state.members or state.is_removed(observer)):
+            nodes[name] = node
+    return nodes
+
+
 def _start_times(state: ClusterState) -> dict[str, int]:
     reports = (observer.report for observer in state.observers.values())
     return {report.node: report.started_ns.value for report in reports if report.node and report.started_ns}
@@ -186,7 +197,7 @@ def has_waited(state: ClusterState, observer: ObserverState) -> bool:
 def _trusted_lister(state: ClusterState) -> ObserverState | None:
     """Return the leader's observer, or another one once the leader had time to report: its list may lag behind."""
     if state.members and not _hides_members(state):
-        for observer in state.observers.values():
+        for observer in state.active_observers:
             is_trusted = observer.node == state.health.leader or has_waited(state, observer)
             if is_trusted and observer.report.members is not None:
                 return observer

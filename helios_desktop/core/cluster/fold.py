@@ -29,11 +29,11 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
     apply_reading,
     apply_tick,
     close_connection,
-    end_gaps_of_removed,
     gap_event,
     gaps_after,
     is_failure_a_gap,
     slow_link_event,
+    track_removals,
 )
 from helios_desktop.core.cluster.ingest.counter_samples import sample_reported
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
@@ -182,7 +182,7 @@ def _count(
 
 
 def _find_rises(update: _Update) -> tuple[_Update, list[Event]]:
-    if update.after.report.latency is update.before.report.latency:
+    if update.after.report.latency is update.before.report.latency or update.state.is_removed(update.after):
         return update, []
     after, events = track_rises(update.after, update.observation)
     return update._replace(after=after), events
@@ -192,7 +192,7 @@ def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
     """Return the state with the new observer, and the events of its connection, its gaps and its subscription."""
     state, before, after, reading, change, observation = update
     events = [] if change is None else _connection_events(state, before, change, observation)
-    if after.is_late and not before.is_late:
+    if after.is_late and not before.is_late and not state.is_removed(after):
         events.append(slow_link_event(after, _node_of(state, after), observation))
 
     gaps, ended_gaps = gaps_after(state, before, after, reading, observation)
@@ -255,7 +255,8 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         events += view_events
 
     if state.members is not old.members:
-        state = _end_gaps(state, frozenset(old.members.keys() - state.members.keys()))
+        state, gap_events = track_removals(state, observation)
+        events += gap_events
     return state, events
 
 
@@ -368,7 +369,7 @@ def _connection_events(
 ) -> list[Event]:
     old = before.connection
     is_same = (change.phase, change.cause, change.attempt) == (old.phase, old.cause, old.attempt)
-    if is_same or not before.capabilities.has_connection:
+    if is_same or not before.capabilities.has_connection or state.is_removed(before):
         return []
 
     event_types = []
@@ -388,12 +389,6 @@ def _connection_events(
         Event(type=name, at_ns=at_ns, timestamp="", observer=before.name, node=node, body=body, observation=observation)
         for name in event_types or ["connection"]
     ]
-
-
-def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:
-    """End the open gaps of the observers of removed members."""
-    names = frozenset(name for name, observer in state.observers.items() if observer.node in removed or name in removed)
-    return replace(state, gaps=end_gaps_of_removed(state.gaps, state.now_ns, names)) if names else state
 
 
 def _remember(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> FoldResult:
@@ -456,8 +451,9 @@ def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     state = replace(state, last_tick=observation)
     if changed_observers:
         state = replace(state, observers={**state.observers, **changed_observers})
+    state, gap_events = track_removals(state, observation)
     state, view_events = view.update_view(state, observation)
-    return state, (*events, *_timed(state, view_events))
+    return state, (*events, *gap_events, *_timed(state, view_events))
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

@@ -47,6 +47,11 @@ class Summary(NamedTuple):
     is_partial: bool = False
 
 
+_UNWATCHED: Final = Summary(
+    Health.UNKNOWN, "No present member is watched", "All addresses lead to nodes that have left the cluster."
+)
+
+
 def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> Summary:
     """Return the health level of the cluster, with its headline and detail.
 
@@ -59,8 +64,10 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
     if not problems:
         if facts.evidence.capabilities.has_hindsight:
             return _without_logged_problem(facts)
+        if facts.state.watches_only_removed:
+            return _UNWATCHED
         summary = _without_problem(facts, tolerance)
-        doubt = tunnel_doubt(facts.state.observers.values())
+        doubt = tunnel_doubt(facts.state.active_observers)
         return summary._replace(detail=f"{summary.detail} {doubt}".rstrip())
 
     first, *others = problems
@@ -109,9 +116,12 @@ def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
 
 def sum_up_connections(state: ClusterState) -> ClusterHealth:
     """Return the unknown health shown before any member is known. Its detail says why the connections fail."""
+    if state.watches_only_removed:
+        return ClusterHealth(headline=_UNWATCHED.headline, detail=_UNWATCHED.detail)
+
     names_by_text: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
-    for observer in sorted(state.observers.values(), key=lambda observer: observer.connection.phase is not Phase.LIVE):
+    for observer in sorted(state.active_observers, key=lambda observer: observer.connection.phase is not Phase.LIVE):
         connection = observer.connection
         is_live = connection.phase is Phase.LIVE
         if observer.is_down or connection.phase is Phase.REJECTED:
@@ -254,7 +264,7 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Summary(Health.UNKNOWN, "Data may be lost", text)
     if not evidence.valid_observers:
-        is_late = any(observer.is_late for observer in state.observers.values())
+        is_late = any(observer.is_late for observer in state.active_observers)
         text = "The link is slow, so messages arrive late." if is_late else f"No {state.server} is reporting."
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
     if not leadership.exists:

@@ -90,6 +90,8 @@ def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulate
     our_members = frozenset[str]().union(*our_lists.values())
     if not its_members and reading.report.node not in state.members:
         return IdentityCheck(state, before, reading, events)  # a missing list proves nothing
+    if state.is_removed(before) and reading.report.node == state.last_known_node(before):
+        return IdentityCheck(state, before, reading, events)  # all members that it knows may have been replaced since
     if not its_members or not our_members or its_members & our_members:
         return IdentityCheck(state, _with_other_cluster(before, None), reading, events)
 

@@ -6,7 +6,7 @@ observation. A part that did not change stays the same object, so that a widget 
 All `*_ns` are nanoseconds; times are those of this machine's clock, since the Unix epoch.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum, auto
 from types import MappingProxyType
 from typing import Annotated, Final, NamedTuple
@@ -543,6 +543,7 @@ class LastSeen(Struct, frozen=True, gc=False):
         term: The term of that leader, if known.
         commit_index: The highest reported commit index; 0 if unknown.
         started_ns: When each member's process had started, by member name.
+        nodes_by_server: The present or removed member on which each server reported, by `ObserverState.name`.
     """
 
     at_ns: Annotated[Int64, TimeKind.INSTANT]
@@ -551,6 +552,7 @@ class LastSeen(Struct, frozen=True, gc=False):
     term: int | None = None
     commit_index: int = 0
     started_ns: Mapping[str, Annotated[Int64, TimeKind.INSTANT]] = field(default_factory=dict)
+    nodes_by_server: Mapping[str, str] = field(default_factory=dict)
 
 
 class Outdated(StrEnum):
@@ -596,6 +598,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         last_seen: The facts of the run before this one that were not compared with a report yet.
         outdated: What the next update of the view must compute.
         withdrawn_outages: The last guesses that were taken out of `outages`. See `withdrawals.py`.
+        earlier_nodes: `LastSeen.nodes_by_server` of the run before, since a server that is off cannot name its node.
     """
 
     now_ns: EpochNs = 0
@@ -626,6 +629,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     last_seen: LastSeen | None = None
     outdated: Outdated = Outdated.VERDICT
     withdrawn_outages: tuple[Outage, ...] = ()
+    earlier_nodes: Mapping[str, str] = MappingProxyType({})
 
     @property
     def server(self) -> str:
@@ -680,9 +684,48 @@ class ClusterState(Struct, frozen=True, gc=False):
         sources = (observer.source for observer in self.observers.values())
         return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
 
+    @property
+    def active_observers(self) -> list[ObserverState]:
+        """The connections that count, for gaps, warnings and alerts: not those to removed nodes or former addresses."""
+        return [observer for observer in self.observers.values() if self._is_active(observer)]
+
+    def _is_active(self, observer: ObserverState) -> bool:
+        if self.is_removed(observer):
+            return False
+        if observer.connection.phase is not Phase.CLOSED:
+            return True
+        if observer.node is not None:
+            return observer.node in self.members
+
+        is_offline = all(other.connection.phase is Phase.CLOSED for other in self.observers.values())
+        return is_offline or not observer.capabilities.lists_servers
+
+    @property
+    def watches_only_removed(self) -> bool:
+        """Whether no present member is watched, because all watched nodes have left the cluster."""
+        return any(map(self.is_removed, self.observers.values())) and not self.active_observers
+
+    @property
+    def last_known_members(self) -> Collection[str]:
+        """The names of the members. Until a server lists them, they are those of the run before."""
+        return self.members if self.members or self.last_seen is None else self.last_seen.members
+
+    def last_known_node(self, observer: ObserverState) -> str | None:
+        """Return the node of this cluster on which a server reports, or did in an earlier run; None if unknown."""
+        if observer.other_cluster is not None:
+            return None
+        if observer.node is None and observer.name in self.role_spans:
+            return observer.name  # a connection with `?node=` has the node's name
+        return observer.node or self.earlier_nodes.get(observer.name)
+
     def is_removed(self, observer: ObserverState) -> bool:
-        """Return whether the node of a server was a member, and no longer is."""
-        return bool(self.members) and observer.node in self.role_spans and observer.node not in self.members
+        """Return whether a connection leads to a node that was a member, in any run, and no longer is."""
+        node = self.last_known_node(observer)
+        if node in self.members or not self.last_known_members or not observer.capabilities.has_connection:
+            return False
+        if self.last_seen is not None and node in self.last_seen.members:
+            return False  # the first list of a run can be outdated, or that of another cluster
+        return node in self.role_spans or node in self.earlier_nodes.values()
 
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case.

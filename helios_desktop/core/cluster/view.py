@@ -310,7 +310,7 @@ def _without_members(state: ClusterState) -> ClusterHealth:
 def _with_blind_spans(state: ClusterState) -> ClusterState:
     """Begin a blind span when no server sends a status any more, and end it with the next one."""
     spans = state.blind_spans
-    observers = state.observers.values()
+    observers = state.active_observers
     has_status = any(not observer.freshness.is_stale for observer in observers)
 
     if spans and spans[-1].until_ns is None:
@@ -325,6 +325,8 @@ def _with_blind_spans(state: ClusterState) -> ClusterState:
     if has_status:
         return state
     last_ns = max((observer.freshness.last_status_ns or 0 for observer in observers), default=0)
+    if state.watches_only_removed:
+        last_ns = state.now_ns
     if not last_ns:
         return state
     span = BlindSpan(max(last_ns, status_resumed_ns(state)))

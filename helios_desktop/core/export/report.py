@@ -313,7 +313,8 @@ def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
         for gap in session.end.gaps:
             end_ns = session.until_ns if gap.until_ns is None else gap.until_ns
             if gap.since_ns < summary.sessions[-1].until_ns and end_ns >= summary.sessions[0].since_ns:
-                gaps.append(_GapRow(gap.since_ns, end_ns, gap.observer, gap.cause.replace("_", " "), gap.lost))
+                source = gap.observer or "everything"
+                gaps.append(_GapRow(gap.since_ns, end_ns, source, gap.cause.replace("_", " "), gap.lost))
     gaps.sort(key=lambda gap: (gap.since_ns, gap.until_ns))
 
     rows = [

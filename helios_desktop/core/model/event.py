@@ -94,7 +94,7 @@ class Gap(Struct, frozen=True, gc=False):
 
     Attributes:
         observer: The server whose data is missing; "" for all servers.
-        cause: "disconnected", "lost" or "topic_off".
+        cause: "disconnected", "lost", "topic_off", or "unwatched" if all watched nodes have left the cluster.
         until_ns: The end; None while the gap lasts.
         topic: The missing topic; None if all topics are missing.
         lost: How many messages are missing; None if unknown. After a reconnect, 0 means that the gateway sent all of
@@ -116,6 +116,8 @@ class Gap(Struct, frozen=True, gc=False):
         duration = f" for {length}" if length else ""
         if self.cause == "disconnected":
             return f"no connection{duration}" + (", no messages missed" if self.lost == 0 else "")
+        if self.cause == "unwatched":
+            return f"no present member was watched{duration}"
         if self.cause == "lost":
             count = "at least 1 message" if self.lost is None else plural(self.lost, "message")
             return f"{count} dropped within {length or 'an unknown time'}"

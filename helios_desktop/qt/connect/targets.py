@@ -1,17 +1,18 @@
 """Makes the configuration of a cluster from a saved cluster and credentials, or names the field that is wrong."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import Literal
 
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.state import NodeState, ObserverState
 from helios_desktop.core.config.cluster_config import (
     ClusterConfig,
     check_tls_files,
     with_tls,
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.net.address import (
     MAX_PORT,
@@ -138,29 +139,46 @@ def plain_text_warning(host: str) -> str:
     return f"Your login would be sent to {host} unencrypted. Use https://, or allow that."
 
 
-def guess_gateways(address: Address, node: str, state: ClusterState) -> Iterator[Address]:
-    """Yield likely addresses of the gateways that are not connected yet.
+def missing_gateways(monitor: Monitor) -> dict[str, str]:
+    """Return the members whose gateway the user can add, each with its likely address, or with "".
+
+    There are none while the node of some address is unknown, because it could be any of them.
+    """
+    state = monitor.state
+    if monitor.is_relayed or monitor.config.follows_members or state.is_simulated or state.lists_servers:
+        return {}
+
+    addresses_by_node = {}
+    for address in monitor.config.addresses:
+        node = state.last_known_node(state.observers.get(address.name) or ObserverState(address.name))
+        if node is None:
+            return {}
+        addresses_by_node[node] = address
+
+    node, address = next(reversed(addresses_by_node.items()))  # a new gateway is most like the one added last
+    missing_nodes = (other for other in state.last_known_members if other not in addresses_by_node)
+    return {other: guess_gateway(address, node, state.nodes.get(other) or NodeState(other)) for other in missing_nodes}
+
+
+def guess_gateway(address: Address, node: str, other: NodeState) -> str:
+    """Return the likely address of a node's gateway; "" if nothing suggests one.
 
     A gateway is on the host of its node. On one machine, the ports count up like the names of the nodes.
 
     Args:
-        address: The address of a connected gateway.
+        address: The address of a known gateway.
         node: The ID of that gateway's node.
-        state: Supplies the other nodes and their addresses.
+        other: The node whose gateway is wanted.
     """
-    observers = observers_by_node(state.observers.values())
-    for other in state.nodes.values():
-        if other.id in observers:
-            continue
+    if node in address.host and not node.isdigit():  # a bare number is in many addresses by chance
+        return str(replace(address, host=address.host.replace(node, other.id)))
 
-        host = other.address.rpartition(":")[0].strip("[]")
-        is_elsewhere = bool(host) and host != address.host and not replace(address, host=host).is_loopback
-        if node in address.host and not node.isdigit():  # a bare number is in many addresses by chance
-            yield replace(address, host=address.host.replace(node, other.id))
-        elif is_elsewhere:
-            yield replace(address, host=host)
-        elif step := _number(other.id) - _number(node):
-            yield replace(address, port=address.port + step)
+    host = other.address.rpartition(":")[0].strip("[]")
+    if host and host != address.host and not replace(address, host=host).is_loopback:
+        return str(replace(address, host=host))
+
+    step = _number(other.id) - _number(node)
+    return str(replace(address, port=address.port + step)) if step else ""
 
 
 def _number(name: str) -> int:

@@ -50,7 +50,6 @@ from helios_desktop.qt.widgets.painting import environment_colours, is_productio
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
-    active_observers,
     connection_summary,
     needs_sign_in,
     recording_text,
@@ -160,7 +159,7 @@ class Header(QFrame):
 
         health = view.health
         now_ns = source.now_ns()
-        problem = self._problems.update(active_observers(source.state), now_ns)
+        problem = self._problems.update(source.state.active_observers, now_ns)
         headline = headline_of(source.state, view.latest_health, problem, now_ns, view.times)
         if source.state.is_disconnected:
             headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
@@ -437,7 +436,7 @@ def _about_connections(
     state: ClusterState, health: ClusterHealth, problem: ConnectionProblem, now_ns: EpochNs
 ) -> tuple[str, str, EpochNs | None]:
     """Return both lines and the start of the timer, if the health is unknown and a connection has a problem."""
-    observers = active_observers(state)
+    observers = state.active_observers
     lost_since_ns = {
         observer.node: observer.connection.lost_ns or now_ns
         for observer in observers

@@ -23,7 +23,6 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_kind, show_text
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD
-from helios_desktop.qt.wording.connection_text import active_observers
 from helios_protocol.message_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
 from helios_protocol.timestamps import DAY_NS, EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -93,7 +92,7 @@ class SubscriptionsPopover(QFrame):
 
         state = monitor.state
         can_change = not monitor.is_relayed
-        show_text(self.heading, f"Messages from {plural(len(active_observers(state)), 'gateway')}")
+        show_text(self.heading, f"Messages from {plural(len(state.active_observers), 'gateway')}")
         show_text(self.note, "Messages that you turn off are not received or recorded." if can_change else _RELAYED)
         for button in (self.all, self.none):
             button.setVisible(can_change)
@@ -174,7 +173,7 @@ class SubscriptionsButton(ToolButton):
         source = self._view.live
         if source is None:
             return None
-        observers = source.state.observers.values()
+        observers = source.state.active_observers
         if observers and all(observer.capabilities.has_topics for observer in observers):
             return source
         return None
@@ -254,7 +253,7 @@ def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
 
     Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
     """
-    observers = active_observers(state)
+    observers = state.active_observers
     rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)
     if rate_hz and types_of(topic) & PERIODIC_TYPES:
         return f"{amount_text(round(60 * rate_hz))} per minute"

@@ -50,7 +50,7 @@ from helios_desktop.qt.widgets.painting import (
     is_production,
     round_axis_top,
 )
-from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
+from helios_desktop.qt.wording.connection_text import ProblemTracker
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 _COMMITS: Final = SeriesKey("commit_rate", "", "value")
@@ -394,7 +394,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     state = source.state
     now_ns = source.now_ns()
     health = assess(state, now_ns)
-    problem = problems.update(active_observers(state), now_ns)
+    problem = problems.update(state.active_observers, now_ns)
     return ClusterSummary(
         name=opened.shown_config.name,
         environment=environment_of(source),

@@ -10,7 +10,6 @@ from PySide6.QtCore import Qt, QTimer, QUrl, Signal
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import QFrame, QLabel, QLineEdit, QSizePolicy
 
-from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.schema import is_supported
@@ -21,7 +20,7 @@ from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.qt.connect.targets import guess_gateways
+from helios_desktop.qt.connect.targets import missing_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
@@ -32,13 +31,11 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
-    active_observers,
     needs_sign_in,
     observer_title,
     phase_text,
     set_aside_text,
 )
-from helios_protocol.names import sorted_names
 
 _MAX_REMARKS_LENGTH: Final = 400
 _CONFIRMATION_MS: Final = 20_000
@@ -69,6 +66,8 @@ class Banner(QFrame):
         self._set_aside: Path | None = None
         self._offered_gateway = ""
         self._dismissed_gateways: set[str] = set()
+        self._guesses: dict[str, str] = {}
+        self._dismissed_guesses: set[tuple[str, str]] = set()
         self._dismissed_doubts: list[Event] = []
         self._signed_out: list[OpenCluster] = []
 
@@ -224,9 +223,7 @@ class Banner(QFrame):
         if view.live is None or not view.latest.has_connections:
             return None
 
-        state = view.latest
-        observers = (observer for observer in active_observers(state) if not state.is_removed(observer))
-        problem = self._problems.update(observers, view.end_ns)
+        problem = self._problems.update(view.latest.active_observers, view.end_ns)
         if problem is None or (view.latest_health.level is Health.UNKNOWN and view.is_present):
             return None
 
@@ -251,7 +248,7 @@ class Banner(QFrame):
 
     def _show_offer(self, monitor: Monitor) -> bool:
         """Show the first offer that applies, and return whether there was one."""
-        return self._show_doubt(monitor) or self._offer_to_drop(monitor) or self._ask_for_gateways(monitor)
+        return self._show_doubt(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
 
     def _show_doubt(self, monitor: Monitor) -> bool:
         """Say that this may be another cluster, and offer it a history of its own."""
@@ -267,40 +264,36 @@ class Banner(QFrame):
         if len(monitor.config.addresses) < 2:
             return False
 
+        state = monitor.state
         names = {address.name for address in monitor.config.addresses} - self._dismissed_gateways
-        for observer in filter(monitor.state.is_removed, active_observers(monitor.state)):
+        for observer in filter(state.is_removed, state.observers.values()):
             if observer.name in names:
                 self._offered_gateway = observer.name
+                cause = f"{state.last_known_node(observer)} is no longer in the cluster."
                 step = f"Helios Desktop still connects to {observer.name}."
-                self._show(
-                    Health.UNKNOWN, f"{observer.node} is no longer in the cluster.", step, self.drop, self.dismiss
-                )
+                self._show(Health.UNKNOWN, cause, step, self.drop, self.dismiss)
                 return True
         return False
 
     def _ask_for_gateways(self, monitor: Monitor) -> bool:
-        """Ask for the other gateways if a single one reports, and only about its own node."""
-        view = self._view
-        if len(monitor.config.addresses) > 1:
+        """Ask for the gateways of the members that have no address. The card of such a member asks again."""
+        state = monitor.state
+        guesses = missing_gateways(monitor)
+        can_dismiss = not state.watches_only_removed and self._view.node not in guesses
+        if not guesses or (can_dismiss and self._dismissed_guesses.issuperset(guesses.items())):
             return False
 
-        observers = [observer for observer in active_observers(view.latest) if not observer.is_simulated]
-        gateway = next((observer for observer in observers if observer.node), None)
-        if gateway is None or gateway.node is None:
-            return False
-        others = sorted_names(view.latest.nodes.keys() - observers_by_node(view.latest.observers.values()).keys())
-        if not others or gateway.name in self._dismissed_gateways or gateway.capabilities.lists_servers:
-            return False
-
-        if gateway.name != self._offered_gateway:
-            self._offered_gateway = gateway.name
-            guesses = guess_gateways(monitor.config.addresses[0], gateway.node, view.latest)
-            self.addresses.setText(", ".join(str(address) for address in guesses))
+        if guesses != self._guesses:  # otherwise the field keeps what the user has typed
+            self._guesses = guesses
+            self.addresses.setText(", ".join(filter(None, guesses.values())))
             self.addresses.setCursorPosition(0)
 
-        cause = f"You see only {gateway.node}."
-        step = view.names.shorten(f"Add the gateways of {names_text(others)}:")
-        self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
+        noun = "gateways" if len(guesses) > 1 else "gateway"
+        step = self._view.names.shorten(f"Add the {noun} of {names_text(list(guesses))}:")
+        watched_nodes = [node for node in state.last_known_members if node not in guesses]
+        cause = f"You see only {names_text(watched_nodes)}." if watched_nodes else "You see none of the members."
+        buttons = (self.add, self.dismiss) if can_dismiss else (self.add,)
+        self._show(Health.UNKNOWN, cause, step, *buttons)
         return True
 
     # Widgets
@@ -336,7 +329,9 @@ class Banner(QFrame):
             self._hide_confirmation()
             return
 
-        if not (self.add.isHidden() and self.drop.isHidden()):
+        if not self.add.isHidden():
+            self._dismissed_guesses.update(self._guesses.items())
+        if not self.drop.isHidden():
             self._dismissed_gateways.add(self._offered_gateway)
         monitor = self._view.live
         if not self.save_as_new.isHidden() and monitor is not None and monitor.doubt:
@@ -372,7 +367,7 @@ class Banner(QFrame):
 
 
 def _is_signed_out(cluster: OpenCluster) -> bool:
-    observers = () if cluster.monitor is None else active_observers(cluster.monitor.state)
+    observers = () if cluster.monitor is None else cluster.monitor.state.active_observers
     if not any(map(needs_sign_in, observers)):
         return False
     return all(needs_sign_in(observer) for observer in observers if observer.connection.phase in RECEIVING)

@@ -61,7 +61,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
         text: That state in words, such as `Live`.
         worst: The worst connection; None if there are no connections.
         live: The number of connections that are live without a problem.
-        total: The number of `active_observers`.
+        total: The number of `ClusterState.active_observers`.
     """
 
     level: Health
@@ -80,7 +80,10 @@ class ConnectionText(Struct, frozen=True, gc=False):
 
 def connection_summary(state: ClusterState, now_ns: EpochNs) -> ConnectionText:
     """Return the state of the worst active connection at `now_ns`, and how many are live."""
-    observers = active_observers(state)
+    if state.watches_only_removed and not state.is_disconnected:
+        return ConnectionText(Health.DEGRADED, "No member watched")
+
+    observers = state.active_observers
     if not observers:
         return ConnectionText(Health.UNKNOWN, "Disconnected" if state.observers else "Connecting")
 
@@ -88,20 +91,6 @@ def connection_summary(state: ClusterState, now_ns: EpochNs) -> ConnectionText:
     live = sum(connection_rank(observer, now_ns) == 0 for observer in observers)
     level, text = phase_text(worst, now_ns)
     return ConnectionText(level, text, worst, live, len(observers))
-
-
-def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
-    """Return the connections, without the closed ones to nodes that are no longer members, or to former addresses."""
-    is_offline = all(observer.connection.phase is Phase.CLOSED for observer in state.observers.values())
-
-    def is_active(observer: ObserverState) -> bool:
-        if observer.connection.phase is not Phase.CLOSED:
-            return True
-        if observer.node is None:
-            return is_offline or not observer.capabilities.lists_servers
-        return observer.node in state.members
-
-    return tuple(filter(is_active, state.observers.values()))
 
 
 def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
@@ -433,13 +422,14 @@ def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
             return True
         return is_status_on and observer.freshness.is_silent
 
-    observers = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
-    return Health.DEGRADED if observers and all(map(is_failing, observers)) else Health.UNKNOWN
+    observers = [observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED]
+    are_all_failing = bool(observers) and all(map(is_failing, observers))
+    return Health.DEGRADED if are_all_failing or state.watches_only_removed else Health.UNKNOWN
 
 
 def warning_text(state: ClusterState, now_ns: int) -> str:
     """Return a sentence about a large rise in latency while it lasts, and one about a server's latest error; or ""."""
-    observers = state.observers.values()
+    observers = state.active_observers
     rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
     sentences = [f"{rises[0].summary('')}."] if rises else []
 

@@ -5,7 +5,6 @@ from helios_desktop.core.graphs.definitions import GraphDefinition
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt.wording.connection_text import (
-    active_observers,
     awaits_first_status,
     cause_of,
     connection_rank,
@@ -24,7 +23,7 @@ def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: Epoch
         state: Supplies the connections and their subscriptions.
         now_ns: The shown time, at which the connections are judged.
     """
-    observers = active_observers(state)
+    observers = state.active_observers
     topic = graph.topic or Topic.STATUS
     if not observers:
         return "No data: not connected. Try the demo or connect to a cluster."

@@ -19,7 +19,7 @@ MAX_UNWRITTEN_NS: Final = 60 * NS
 
 def slowdown_of(state: ClusterState) -> int:
     """Return the largest factor on the usual polling period among the connected observers; 1 for the usual pace."""
-    polling = (observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED)
+    polling = (observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED)
     return max((observer.capabilities.slowdown for observer in polling), default=1)
 
 
@@ -33,7 +33,7 @@ def why_not_observing(state: ClusterState, now_ns: EpochNs) -> str:
         now_ns: The current time, from `Monitor.now_ns`.
     """
     health = assess(state, now_ns)
-    is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
+    is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.active_observers))
     if state.members and is_known and not is_state_old(state, now_ns):
         return ""
     if health.level is Health.DEGRADED:  # headline and detail are about an open incident, so neither gives the reason

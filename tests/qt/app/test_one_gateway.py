@@ -90,6 +90,17 @@ async def test_card_follows_state_changes_without_statuses(
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("monitor")
+async def test_card_of_a_member_without_an_address_asks_for_it_again(host: WindowHost) -> None:
+    panels = host.window.panels
+    await until(lambda: panels.banner.add.isVisible() and "node2" in panels.nodes.cards)
+    click(panels.banner.dismiss)
+    assert panels.banner.isHidden()
+    click(panels.nodes.cards["node2"])
+    await until(panels.banner.add.isVisible)
+
+
+@pytest.mark.slow
 async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: GuideServer, monitor: Monitor) -> None:
     window = host.window
     banner = host.window.panels.banner
@@ -114,6 +125,8 @@ async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, serv
         await until(says(host, "The state of node3 is unknown"))
         server.status["peers"] = ["node3"]
         await second.stop()
+        await until(lambda: banner.text == "You see only node1. Add the gateway of node3:")
+        click(banner.dismiss)
         await until(lambda: banner.text.startswith("node2 is no longer in the cluster."))
         click(banner.drop)
         await until(lambda: [cluster.config.addresses for cluster in host.opened] == [parse_addresses(server.url)])

@@ -7,14 +7,13 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QAbstractButton
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
+from helios_desktop.core.cluster.state import NodeState
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
-from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.failures import explain
-from helios_desktop.qt.connect.targets import guess_gateways
+from helios_desktop.qt.connect.targets import guess_gateway
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
 from helios_protocol.json_codec import encode
@@ -157,11 +156,7 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, fake: FakeCluster) -> No
     ],
 )
 def test_gateways_are_guessed_from_what_is_known(gateway: str, raft: str, guessed: str) -> None:
-    state = ClusterState(
-        observers={gateway: ObserverState(gateway, report=MemberReport("node-1"))},
-        nodes={"node-1": NodeState("node-1"), "node-2": NodeState("node-2", address=raft)},
-    )
-    assert [str(item) for item in guess_gateways(parse_address(gateway), "node-1", state)] == [guessed]
+    assert guess_gateway(parse_address(gateway), "node-1", NodeState("node-2", address=raft)) == guessed
 
 
 def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
@@ -186,12 +181,8 @@ def test_sqlite_without_fts5_is_not_blamed_on_the_folder(qtbot: QtBot, fake: Fak
 
 
 def test_numeric_id_is_not_looked_for_in_the_address() -> None:
-    gateway = "http://10.0.1.17:8080"
-    state = ClusterState(
-        observers={gateway: ObserverState(gateway, report=MemberReport("1"))},
-        nodes={"1": NodeState("1"), "2": NodeState("2", address="10.0.1.18:7000")},
-    )
-    assert [str(item) for item in guess_gateways(parse_address(gateway), "1", state)] == ["http://10.0.1.18:8080"]
+    gateway = parse_address("http://10.0.1.17:8080")
+    assert guess_gateway(gateway, "1", NodeState("2", address="10.0.1.18:7000")) == "http://10.0.1.18:8080"
 
 
 @pytest.mark.parametrize(
@@ -214,7 +205,7 @@ def test_saved_file_can_be_opened_and_has_no_details(qtbot: QtBot, live: FakeClu
 @pytest.mark.parametrize(
     ("addresses", "is_simulated", "asks"), [("a", False, True), ("ab", False, False), ("a", True, False)]
 )
-def test_other_gateways_are_asked_for_only_beside_a_single_real_one(
+def test_other_gateways_are_asked_for_only_if_all_addresses_have_named_a_real_node(
     qtbot: QtBot, addresses: str, is_simulated: bool, asks: bool
 ) -> None:
     fake = FakeCluster(*(f"http://{host}:8080" for host in addresses))
@@ -222,6 +213,28 @@ def test_other_gateways_are_asked_for_only_beside_a_single_real_one(
     status = encode({"type": "status", "data": EXAMPLES["status"], "simulated": is_simulated}).decode()
     fake.see(Observation("a:8080", 1, fake.now_ns, Kind.FRAME, status))
     assert banner_of(qtbot, fake).add.isVisible() is asks
+
+
+def test_dismissed_offer_returns_for_a_new_member_and_when_no_member_is_watched(qtbot: QtBot) -> None:
+    fake = FakeCluster("http://node1:8080", "http://node2:8080")
+    for node, role in (("node1", "Leader"), ("node2", "Follower")):
+        fake.phase(f"{node}:8080", Phase.LIVE)
+        own = {"node_id": node, "state": role, "peers": ["node1", "node2", "node3"]}
+        fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | own)
+    banner = banner_of(qtbot, fake)
+    assert banner.text == "You see only node1 and node2. Add the gateway of node3:"
+    click(banner.dismiss)
+
+    fake.frame("node1:8080", "peer_change", {"event_type": "added", "peer_id": "node4"})
+    banner.refresh()
+    assert banner.addresses.text() == "http://node3:8080, http://node4:8080"
+    click(banner.dismiss)
+
+    for node in ("node2", "node1"):
+        fake.frame("node1:8080", "peer_change", {"event_type": "removed", "peer_id": node})
+    banner.refresh()
+    assert banner.text == "You see none of the members. Add the gateways of node3 and node4:"
+    assert offered(banner) == ["Add"]
 
 
 def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> None:

@@ -8,7 +8,6 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import (
-    active_observers,
     connection_summary,
     needs_sign_in,
     shown_level,
@@ -49,7 +48,7 @@ def test_closed_connection_to_a_removed_member_is_ignored(live: FakeCluster) -> 
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.text == "Live"
     assert stands.live_text == ""
-    assert "node3" not in [observer.name for observer in active_observers(live.monitor.state)]
+    assert "node3" not in [observer.name for observer in live.monitor.state.active_observers]
 
 
 def test_a_member_whose_connection_was_ended_is_offline(live: FakeCluster) -> None:

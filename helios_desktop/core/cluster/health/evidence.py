@@ -298,7 +298,7 @@ class Evidence:
         if not self.capabilities.lists_servers:
             return False
 
-        observers = self.state.observers.values()
+        observers = self.state.active_observers
         own_observers = (observer for observer in observers if observer.node == node)
         if node is not None and not all(map(_is_first_attempt, own_observers)):
             return False
@@ -317,7 +317,7 @@ class Evidence:
 
         `node` is a node ID, as in the keys of `ClusterState.members`.
         """
-        nameless = sum(observer.node is None and observer.is_failing for observer in self.state.observers.values())
+        nameless = sum(observer.node is None and observer.is_failing for observer in self.state.active_observers)
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
 
     # Membership and quorum

@@ -141,6 +141,10 @@ def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]
         added = set() if state.health.leader else listed_nodes - known_nodes
         missing = set()
 
+    if earlier is None and state.is_removed(lists.observer) and not lists.is_leader:
+        # A removed node gets no more entries, so its first list can still have itself, and others that have left.
+        added = added.intersection(state.last_known_members)
+
     # Another member may have applied a change a moment earlier.
     since_ns = state.now_ns - lists.observer.valid_ns
     recent_changes = (change for change in state.changes if change.at_ns > since_ns)

@@ -26,7 +26,7 @@ def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
         return {}
 
     servers = {node: observer for node, observer in evidence.observers.items() if _is_silent(observer, evidence)}
-    nameless = [other for other in evidence.state.observers.values() if not other.node and _is_silent(other, evidence)]
+    nameless = [other for other in evidence.state.active_observers if not other.node and _is_silent(other, evidence)]
     unseen_nodes = evidence.state.members.keys() - evidence.observers.keys()
     if nameless and len(nameless) >= len(unseen_nodes):
         servers |= dict.fromkeys(unseen_nodes, max(nameless, key=lambda observer: observer.gone_ns))
@@ -38,16 +38,16 @@ def due_for_retry(state: ClusterState) -> list[str]:
 
     Unless a leader reports on them, nothing but another attempt would reveal their return.
     """
-    if all(observer.freshness.is_stale for observer in state.observers.values()):
+    if all(observer.freshness.is_stale for observer in state.active_observers):
         return []
 
     names = []
-    for name, observer in state.observers.items():
+    for observer in state.active_observers:
         connection = observer.connection
         is_unanswered = connection.phase is Phase.BACKOFF and connection.failure in NO_ANSWER
         is_due = state.now_ns - (connection.since_ns or 0) >= observer.capabilities.status_period_ns - NS
         if is_unanswered and is_due and not observer.capabilities.is_own_process:
-            names.append(name)
+            names.append(observer.name)
     return names
 
 

@@ -192,7 +192,7 @@ def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     """Return the advice for what a source has proved while no member is known, so that there is no incident."""
     if state.members:
         return []
-    for observer in state.observers.values():
+    for observer in state.active_observers:
         if observer.report.conditions:
             condition = observer.report.conditions[0]
             fault = Fault(cause=condition.cause, since_ns=state.now_ns)
@@ -203,7 +203,7 @@ def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 def _connection_steps(state: ClusterState) -> Iterator[Step]:
     """Yield what to do so that more is known about the cluster."""
     servers_by_step: dict[str, list[str]] = {}
-    for observer in state.observers.values():
+    for observer in state.active_observers:
         if step := explain(observer.connection.cause, "", observer.server, observer.connection.diagnosis).next_step:
             servers_by_step.setdefault(step, []).append(observer.name)
     for step, names in servers_by_step.items():

@@ -21,6 +21,7 @@ from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, one_lin
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import (
     FAILED,
+    MONITOR,
     RECEIVING,
     STATUS_PERIOD_NS,
     Cause,
@@ -303,7 +304,7 @@ def end_gap(
     Args:
         gaps: All gaps, oldest first.
         now_ns: When the gap ends.
-        observer: The observer's name; "" for a topic that the user turned off.
+        observer: The observer's name; "" for a gap of all servers.
         cause: The `Gap.cause`, such as "disconnected".
         topic: The gap's topic. None matches only a gap without a topic.
         lost: How many messages are missing, if that is known. 0 if the gateway sent all of them after a reconnect.
@@ -326,15 +327,26 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
     return None
 
 
-def end_gaps_of_removed(gaps: Gaps, now_ns: EpochNs, observers: frozenset[str]) -> Gaps:
-    """Return `gaps` with the open gaps of `observers`, the gateways of removed members, ended at `now_ns`.
+def track_removals(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
+    """End the gaps of removed nodes, and keep a gap open while no present member is watched.
 
-    `observers` has `ObserverState.name` values.
+    Returns:
+        The new state, and the events of the gaps that have ended.
     """
-    return tuple(
-        replace(gap, until_ns=max(now_ns, gap.since_ns)) if gap.until_ns is None and gap.observer in observers else gap
-        for gap in gaps
-    )
+    gaps = state.gaps
+    events = []
+    for observer in filter(state.is_removed, state.observers.values()):
+        gaps, ended_gap = end_gap(gaps, state.now_ns, observer.name, "disconnected")
+        if ended_gap is not None:
+            events.append(gap_event(ended_gap, observer.node or "", observation))
+
+    if not state.watches_only_removed:
+        gaps, ended_gap = end_gap(gaps, state.now_ns, "", "unwatched")
+        if ended_gap is not None:
+            events.append(replace(gap_event(ended_gap, "", observation), observer=MONITOR))
+    elif _open_gap(gaps, "", "unwatched", None) is None:
+        gaps = add_gap(gaps, Gap("", "unwatched", state.now_ns))
+    return replace(state, gaps=gaps), events
 
 
 def gaps_after(
@@ -352,6 +364,9 @@ def gaps_after(
     Returns:
         The new `ClusterState.gaps`, and the gaps that the observation has ended.
     """
+    if state.is_removed(after):
+        return state.gaps, []
+
     now_ns = observation.received_ns
     gaps = state.gaps
     ended = None
