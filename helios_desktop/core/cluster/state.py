@@ -725,7 +725,7 @@ class ClusterState(Struct, frozen=True, gc=False):
             return False
         if self.last_seen is not None and node in self.last_seen.members:
             return False  # the first list of a run can be outdated, or that of another cluster
-        return node in self.role_spans or node in self.earlier_nodes.values()
+        return node in self.earlier_nodes.values() or (bool(self.members) and node in self.role_spans)
 
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case.

@@ -25,6 +25,7 @@ from helios_desktop.core.cluster.health.withdrawals import restore_guesses, with
 from helios_desktop.core.cluster.health.write_history import track_majority, track_progress, track_verdict
 from helios_desktop.core.cluster.health.writes import judge_writes
 from helios_desktop.core.cluster.incidents.grouping import refresh_outages, update_incidents
+from helios_desktop.core.cluster.ingest.connection_stats import unwatched_since_ns
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
 from helios_desktop.core.cluster.rules.adviser import adviser_of
@@ -325,8 +326,7 @@ def _with_blind_spans(state: ClusterState) -> ClusterState:
     if has_status:
         return state
     last_ns = max((observer.freshness.last_status_ns or 0 for observer in observers), default=0)
-    if state.watches_only_removed:
-        last_ns = state.now_ns
+    last_ns = last_ns or unwatched_since_ns(state)
     if not last_ns:
         return state
     span = BlindSpan(max(last_ns, status_resumed_ns(state)))

@@ -173,7 +173,7 @@ class SubscriptionsButton(ToolButton):
         source = self._view.live
         if source is None:
             return None
-        observers = source.state.active_observers
+        observers = source.state.observers.values()
         if observers and all(observer.capabilities.has_topics for observer in observers):
             return source
         return None

@@ -23,6 +23,9 @@ def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: Epoch
         state: Supplies the connections and their subscriptions.
         now_ns: The shown time, at which the connections are judged.
     """
+    if state.watches_only_removed:
+        return "No data: no present member is watched."
+
     observers = state.active_observers
     topic = graph.topic or Topic.STATUS
     if not observers:

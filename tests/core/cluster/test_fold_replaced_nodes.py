@@ -67,6 +67,7 @@ def test_replaced_nodes_make_no_gap_and_no_warning_in_any_run() -> None:
         report(driver, NEW, NEW)
         assert tuple(observer.node for observer in driver.state.active_observers) == NEW
         assert driver.state.gaps == ()
+        assert driver.state.blind_spans == ()
         assert {"connection_lost", "connection_failed"}.isdisjoint(types(driver.events))
         assert alerts(driver) == []
         driver = restarted(driver)
@@ -92,6 +93,7 @@ def test_watching_only_removed_nodes_is_a_gap_and_an_alert(is_restarted: bool, a
         switch_off(driver, *THREE)
     report(driver, () if are_off else THREE, NEW)
     assert open_gaps(driver) == ["unwatched"]
+    assert driver.state.blind_spans[-1].until_ns is None
     assert alerts(driver) == [driver.state.health.headline] == ["No present member is watched"]
 
     report(driver, NEW, NEW)

@@ -349,6 +349,12 @@ def track_removals(state: ClusterState, observation: Observation) -> tuple[Clust
     return replace(state, gaps=gaps), events
 
 
+def unwatched_since_ns(state: ClusterState) -> EpochNs:
+    """Return the start of the open gap in which no present member is watched; 0 if there is none."""
+    index = _open_gap(state.gaps, "", "unwatched", None)
+    return 0 if index is None else state.gaps[index].since_ns
+
+
 def gaps_after(
     state: ClusterState, before: ObserverState, after: ObserverState, reading: Reading[Any], observation: Observation
 ) -> tuple[Gaps, list[Gap]]:
