@@ -36,7 +36,8 @@ def restarted(last: FoldDriver) -> FoldDriver:
     seen = last_seen_in(last.state)
     assert seen is not None
     driver = FoldDriver()
-    driver.see(first_tick(driver.state.now_ns, seen))
+    driver.now_ns = last.now_ns
+    driver.see(first_tick(driver.now_ns, seen))
     return driver
 
 
