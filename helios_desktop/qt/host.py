@@ -3,6 +3,7 @@
 from pathlib import Path
 from typing import Protocol
 
+from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -20,6 +21,7 @@ class AppInterface(Protocol):
     saved_clusters: SavedClusters
     secrets: Secrets
     settings: LiveSettings
+    mutes: Mutes
     journals: Path
     """The folder of the journals. It may not exist yet."""
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any, cast
 
+from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess, DemoError
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -188,6 +189,8 @@ class FakeHost:
         self.secrets = Secrets(lambda: None)
         self.settings = LiveSettings(SettingsFile(folder))
         self.journals = folder / "journals"
+        self.now_ns = 0
+        self.mutes = Mutes(self.journals, lambda: self.now_ns)
         self.demos = 0
         self.configs: list[ClusterConfig] = []
         self.recordings: list[Path] = []

@@ -113,6 +113,11 @@ class SentAlert(Struct, frozen=True):
                 return notification
         return None
 
+    def due_end(self, channel: AlertChannel) -> Notification | None:
+        """Return the notification of the end, if the channel has received the alert but not its end; otherwise None."""
+        stage = self.delivered.get(channel, _NOTHING)
+        return None if stage == _NOTHING or stage.is_resolved else self.resolved
+
 
 NotificationLog = Annotated[dict[str, SentAlert], Meta(max_length=MAX_ENTRIES)]
 """The sent alerts by id, oldest first."""

@@ -70,6 +70,8 @@ class Notifier:
         path: The file of the notification log, which the constructor reads; None keeps the log in memory.
         is_sending: Returns False while another gateway sends the cluster's alerts. Then this notifier sends only
             `OWN_KINDS`, and what is still due after `STANDBY_CHECKS`.
+        is_muted: Returns True while the user has muted the cluster. That is like quiet hours, except that a channel
+            still gets the end of an alert that it has received.
         now: Returns the local time, for quiet hours.
         sleep: Waits for the given seconds between retries.
     """
@@ -80,12 +82,14 @@ class Notifier:
         path: Path | None,
         *,
         is_sending: Callable[[], bool] = lambda: True,
+        is_muted: Callable[[], bool] = lambda: False,
         now: Callable[[], datetime] = local_time,
         sleep: Callable[[float], Awaitable[object]] = asyncio.sleep,
     ) -> None:
         self._settings = settings
         self._path = path
         self._is_sending = is_sending
+        self.is_muted = is_muted
         self._now = now
         self._sleep = sleep
 
@@ -162,7 +166,8 @@ class Notifier:
             self._has_file = True
             self._is_changed.set()  # the first save reserves the disk space
 
-        active = alerts.active.values() if channels and not settings.is_quiet(self._now()) else ()
+        is_silent = settings.is_quiet(self._now()) or self.is_muted()
+        active = alerts.active.values() if channels and not is_silent else ()
         wanted = [alert for alert in active if settings.notifies(alert.kind, config.saved_id)]
         check = AlertCheck(
             cluster=config.name,
@@ -203,7 +208,7 @@ class Notifier:
             self._is_saved.clear()
             self._is_changed.set()
 
-        # Even if the log is unchanged, quiet hours can end, settings can change, and this gateway can take over.
+        # Even if the log is unchanged, quiet hours or a mute can end, settings can change, and a take-over can occur.
         for channel, wake in self._wake.items():
             if self._due(channel):
                 wake.set()
@@ -223,6 +228,8 @@ class Notifier:
         settings = self._settings()
         if not due or channel not in channels_of(settings) or settings.is_quiet(self._now()):
             return {}
+        if self.is_muted():
+            return {key: end for key in due if (end := self._entries[key].due_end(channel))}
         return due
 
     # Saving and delivering

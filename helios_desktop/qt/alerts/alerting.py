@@ -11,6 +11,7 @@ from PySide6.QtCore import QObject, Signal
 from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.alert_event import event_of_alert
 from helios_desktop.core.alerts.alerting import ClusterAlerting
+from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.alerts.notifier import Notifier, local_time
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
 from helios_desktop.core.monitor.recorded import notification_log_of
@@ -56,11 +57,12 @@ class Alerting(QObject):
         fleet: The open clusters. Clusters that are opened later are tracked too.
         settings: Supplies the current alert settings.
         folder: The folder of the journals, which also has the notification logs.
+        mutes: Says which clusters are muted. A mute follows its cluster if that is edited.
         now: Returns the local time.
     """
 
     notified = Signal(object)
-    """Notify the user about this `ClusterAlert`. Not emitted during quiet hours."""
+    """Notify the user about this `ClusterAlert`. Not emitted during quiet hours; during a mute, only for an end."""
     closed = Signal(object)
     """This `OpenCluster` was closed, and its alerts with it."""
     changed = Signal()
@@ -71,12 +73,14 @@ class Alerting(QObject):
         fleet: Fleet,
         settings: LiveSettings,
         folder: Path,
+        mutes: Mutes,
         now: Callable[[], datetime] = local_time,
     ) -> None:
         super().__init__()
         self._fleet = fleet
         self._settings = settings
         self._folder = folder
+        self._mutes = mutes
         self._tasks: Tasks | None = None
         self._now = now
         self._clusters: dict[OpenCluster, _Cluster] = {}
@@ -121,15 +125,21 @@ class Alerting(QObject):
             if open_cluster not in self._clusters:
                 self._clusters[open_cluster] = self._new_cluster(open_cluster)
             cluster = self._clusters[open_cluster]
+            if cluster.key != open_cluster.key:
+                self._mutes.move(cluster.key, open_cluster.key)
+                cluster.key = open_cluster.key
             cluster.alerting.follow(open_cluster.monitor)
             if self._tasks is not None and cluster.delivery is None:
                 cluster.delivery = self._tasks.start(cluster.alerting.notifier.run(), "notifier")
 
     def _new_cluster(self, opened: OpenCluster) -> "_Cluster":
+        def is_muted() -> bool:
+            return self._mutes.until_ns(opened.key) is not None
+
         path = notification_log_of(opened.config, self._folder)
         alerting = ClusterAlerting(
             lambda: self._settings.current.alerts,
-            Notifier(lambda: self._settings.current.alerts, path, now=self._now),
+            Notifier(lambda: self._settings.current.alerts, path, is_muted=is_muted, now=self._now),
             notify=lambda alert: self.notified.emit(self._clusters[opened].entry(alert)),
             on_change=lambda: self._update(self._clusters[opened]),
             now=self._now,
@@ -146,6 +156,8 @@ class _Cluster:
 
     def __init__(self, opened: OpenCluster, alerting: ClusterAlerting) -> None:
         self.opened = opened
+        self.key = opened.key
+        """Its key at the last change of the fleet, to notice an edit."""
         self.alerting = alerting
         self.delivery: asyncio.Task[None] | None = None
         self.seen: set[int] = set()

@@ -29,7 +29,7 @@ class AlertController:
 
     Args:
         app: The running application.
-        program: Supplies the open clusters and the folder of the journals.
+        program: Supplies the open clusters, their mutes and the folder of the journals.
         window: The window that the tray icon raises and closes.
         settings: Supplies the current alert settings.
     """
@@ -41,7 +41,7 @@ class AlertController:
         self._tasks = Tasks()
         self._shown_count = 0
         self._service: NotificationService | None = None
-        self.alerting = Alerting(program.fleet, settings, program.journals)
+        self.alerting = Alerting(program.fleet, settings, program.journals, program.mutes)
         self.tray = Tray(lambda: program.fleet.opened, self._count)
         self.desktop = DesktopNotifications(self.alerting, self._fall_back, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)

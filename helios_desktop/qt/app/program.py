@@ -10,6 +10,7 @@ from typing import Final, NoReturn
 
 from msgspec import structs
 
+from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -43,6 +44,7 @@ class Program:
 
     Attributes:
         fleet: Opens and closes the clusters.
+        mutes: The clusters whose alerts are muted.
     """
 
     def __init__(
@@ -62,6 +64,7 @@ class Program:
         self.fleet = Fleet(self._watch, self._serve_demo)
         self.demo_options = demo_options
         self.journals = journals
+        self.mutes = Mutes(journals, now_ns)
         self.ask_for: Callable[[ClusterConfig], Ask] | None = None
         """Returns how to ask the user on behalf of a cluster. None leaves that to its configuration."""
         self._limits = limits

@@ -58,6 +58,7 @@ class WindowHost:
         self.saved_clusters = program.saved_clusters
         self.secrets = program.secrets
         self.journals = program.journals
+        self.mutes = program.mutes
         self._last_message = ""
         self._last_monitor: Monitor | None = None
         self._tasks = Tasks()

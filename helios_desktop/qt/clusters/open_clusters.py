@@ -106,6 +106,8 @@ class ClusterMenu:
             level, headline = state_of(opened)
             if self._unseen[opened]:
                 headline += f", {plural(self._unseen[opened], 'new incident')}"
+            if self._host.mutes.until_ns(opened.key) is not None:
+                headline += ", muted"
             text = f"{opened.shown_config.name}\t{headline}".replace("&", "&&")
             icon = line_icon(LEVEL_SYMBOLS[level], colours.get(level, theme.text_secondary))
             action = menu.addAction(icon, text, partial(self._navigator.show, opened))

@@ -86,6 +86,7 @@ class MenuSection(Enum):
     SAVED = auto()
     RECORDINGS = auto()
     CONNECTION = auto()
+    ALERTS = auto()
     CLOSE = auto()
     PROGRAM = auto()
     PAUSE = auto()

@@ -28,7 +28,7 @@ MENUS: Final = {
         MenuSection.THEME,
         MenuSection.TIMES,
     ),
-    "&Cluster": (MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.CONNECTION),
+    "&Cluster": (MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.CONNECTION, MenuSection.ALERTS),
     "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
     "&Help": (MenuSection.HELP,),
 }
@@ -88,8 +88,8 @@ class Commands(QObject):
 
     def update_checks(self) -> None:
         """Update the check marks and what is available. Call this before the actions are shown."""
+        self._update()
         for action in self._declared.values():
-            self._qt_actions[action.id].setEnabled(not self.disabled_reason(action))
             if action.is_on is not None:
                 self._qt_actions[action.id].setChecked(action.is_on())
 

@@ -16,6 +16,7 @@ from helios_desktop.core.model.formatting import (
     count_days,
     date_time_text,
     length_text,
+    minute_text,
     point_text,
     row_time_text,
 )
@@ -60,6 +61,7 @@ from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
+RECORDER_NOT_MUTED: Final = "Only this program is muted: the recorder still sends its own alerts."
 _MINUTE_NS: Final = 60 * NS
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
@@ -90,6 +92,7 @@ class Header(QFrame):
         self._level = Health.UNKNOWN
         self._announced_state: object = None
         self._announcement = ""
+        self._muted_until_ns: EpochNs | None = None
 
         # The top bar
         self.cluster = ToolButton(kind="title", opens=True)
@@ -101,6 +104,8 @@ class Header(QFrame):
         """The domain that the names of the members leave out. It only gets the room that is left."""
         self.time = make_label()
         """Shows the selected time."""
+        self.unmute = ToolButton(kind="filled")
+        """Shows until when the alerts are muted."""
         self.live = ToolButton()
         """Shows the connections; beside a selected time, how the cluster is now."""
         self.range = ToolButton(opens=True)
@@ -129,6 +134,11 @@ class Header(QFrame):
     def set_alerts_elsewhere(self, count: int) -> None:
         """Set the number of open alerts of the clusters that are not shown. `refresh` writes it beside the name."""
         self.alerts_elsewhere = count
+
+    def show_mute(self, until_ns: EpochNs | None) -> None:
+        """Show until when the alerts of the live cluster are muted; None if they are not."""
+        self._muted_until_ns = until_ns
+        self._show_unmute()
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
         """Add two buttons at the right of the headline, which are shown only for the demo.
@@ -245,6 +255,7 @@ class Header(QFrame):
 
         self.domain.show_line(view.names.label if is_wide else "")
         self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
+        self._show_unmute()
         self._show_present()
 
         environment = label_of(source)
@@ -305,6 +316,31 @@ class Header(QFrame):
 
         show_kind(self._bar, "" if view.is_present else "past")
         show_kind(self.pause, "" if view.is_present else "primary")
+
+    def _show_unmute(self) -> None:
+        view = self._view
+        until_ns = self._muted_until_ns
+        if until_ns is None or view.live is None:
+            self.unmute.hide()
+            return
+
+        zone = clock_style(view.times)
+        end = minute_text(until_ns, zone, with_day=count_days(zone, until_ns, view.present_ns) > 1)
+        tip = f"Alerts are muted until {end}. Click to unmute them."
+        if view.live.is_relayed:
+            text = f"Muted only here until {end}"
+            tip += f"\n{RECORDER_NOT_MUTED}"
+        else:
+            text = f"Alerts muted until {end}"
+
+        self.unmute.setAccessibleName(text)
+        if self.width() < scaled(_WORDS_FROM_PX):
+            text = ""
+        elif self.width() < scaled(_DATE_FROM_PX) or not view.is_present:
+            text = f"until {end}"
+        self.unmute.show_parts(text, "bell_off")
+        show_tip(self.unmute, tip)
+        self.unmute.show()
 
     def _show_present(self) -> None:
         view = self._view
@@ -367,7 +403,7 @@ class Header(QFrame):
         self._bar = QWidget()
         self._bar.setObjectName("bar")
         titles = self.cluster, self.badge, self.insecure, self.time, self.domain
-        controls = self.live, self.range, self.pause, self.search, self.subscriptions
+        controls = self.unmute, self.live, self.range, self.pause, self.search, self.subscriptions
         margins = MARGIN - PADDING, 0, MARGIN - PADDING, 0
         self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
 
@@ -382,7 +418,7 @@ class Header(QFrame):
             button.allow_shrinking()
 
         show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
-        for action in actions:
+        for action in (self.unmute, *actions):
             action.hide()
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))

@@ -37,6 +37,8 @@ SHAPES: Final = {
     "search": '<circle cx="7" cy="7" r="4.3" fill="none" stroke="currentColor" stroke-width="1.3"/>'
     '<path d="M10.2 10.2 14 14" stroke="currentColor" stroke-width="1.3"/>',
     "pause": '<path d="M5.5 3V13M10.5 3V13" stroke="currentColor" stroke-width="1.5"/>',
+    "bell_off": '<path d="M3 11.5H13L11.7 9.5V6.3C11.7 1.4 4.3 1.4 4.3 6.3V9.5ZM6.5 13.7H9.5M2 2 14 14" fill="none" '
+    'stroke="currentColor" stroke-width="1.2"/>',
     "stop": '<rect x="3.5" y="3.5" width="9" height="9" rx="1.5" fill="currentColor"/>',
     "play": '<path d="M4 2.5 13 8 4 13.5Z" fill="currentColor"/>',
     "close": '<path d="M4 4 12 12M12 4 4 12" stroke="currentColor" stroke-width="1.2"/>',

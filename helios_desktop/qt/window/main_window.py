@@ -41,6 +41,7 @@ from helios_desktop.qt.window.actions import action_context, window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
+from helios_desktop.qt.window.mute_controller import MuteController
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_controller import StartController
 from helios_system.tasks import Tasks
@@ -116,6 +117,7 @@ class MainWindow(QMainWindow):
             refresh=self.pacer.refresh,
         )
         self.clusters = ClusterMenu(host, self.view.navigator, self._connect_controller)
+        self._mute_controller = MuteController(host.mutes, self.view, self._header, self._banner)
         self.settings_controller = SettingsController(
             host.settings, self, self._tasks, self._names_for, self.show_error
         )
@@ -416,6 +418,7 @@ class MainWindow(QMainWindow):
         self.panels.add_actions(self.commands)
 
         self.panels.add_to_pacer(self.pacer)
+        self.pacer.add(self._header, self._mute_controller.refresh)
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
         self.pacer.add(self, self._show_title)
@@ -431,6 +434,7 @@ class MainWindow(QMainWindow):
             *self.appearance.create_actions(),
             *self.settings_controller.create_actions(),
             *self.clusters.create_actions(),
+            *self._mute_controller.create_actions(),
             *self._header.create_actions(),
             *window_actions(self, self.view, self.panels),
         )

@@ -33,8 +33,14 @@ class ClusterWithMonitor(FoldDriver):
         self.notified: list[Alert] = []
         self.settings = settings
         self.is_sending = True
+        self.is_muted = False
         self.notifier = Notifier(
-            lambda: self.settings, path, is_sending=lambda: self.is_sending, now=lambda: self.clock, sleep=self._sleep
+            lambda: self.settings,
+            path,
+            is_sending=lambda: self.is_sending,
+            is_muted=lambda: self.is_muted,
+            now=lambda: self.clock,
+            sleep=self._sleep,
         )
         self.slept_s: list[float] = []
         self.alerting = ClusterAlerting(

@@ -261,6 +261,40 @@ async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Ch
     assert [(body["summary"][:5], body["status"]) for body in bodies] == [("node1", "resolved"), ("node3", "active")]
 
 
+async def test_mute_lets_only_ends_through_and_the_rest_waits_for_quiet_hours(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url, quiet_hours="22:00-07:00")) as cluster:
+        cluster.run(20, but=("node1",))
+        await delivered(cluster, chat)
+        cluster.is_muted = True
+        for stopped in (("node1", "node2"), (), ("node2",), (), ("node3",)):
+            cluster.run(90, but=stopped)
+        assert statuses(await delivered(cluster, chat)) == ["resolved"]
+
+        cluster.is_muted = False
+        cluster.clock = NIGHT
+        cluster.run(1, but=("node3",))
+        assert await delivered(cluster, chat) == []
+        assert [is_end for _nodes, is_end in cluster.news] == [False, True]
+
+        cluster.clock = DAY
+        cluster.run(1, but=("node3",))
+        assert statuses(await delivered(cluster, chat)) == ["active"]
+        assert cluster.news[2:] == [("node3", False)]
+
+
+async def test_alert_that_got_worse_during_a_mute_is_sent_again_at_its_end(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        await delivered(cluster, chat)
+        cluster.is_muted = True
+        cluster.run(20, but=("node2", "node3"))
+        assert await delivered(cluster, chat) == []
+
+        cluster.is_muted = False
+        cluster.run(1, but=("node2", "node3"))
+        assert [body["severity"] for body in await delivered(cluster, chat)] == ["critical"]
+
+
 async def test_earlier_alert_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.wait(60)

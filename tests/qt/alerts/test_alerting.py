@@ -10,6 +10,7 @@ import pytest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.settings import AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -40,7 +41,7 @@ class AlertsDriver:
     def __init__(self, folder: Path) -> None:
         self.settings = LiveSettings(SettingsFile(folder))
         self.fleet = Fleet(_watch, _serve)
-        self.alerting = Alerting(self.fleet, self.settings, folder)
+        self.alerting = Alerting(self.fleet, self.settings, folder, Mutes(folder, lambda: 0))
         self.notified: list[ClusterAlert] = []
         self.alerting.notified.connect(self.notified.append)
 

@@ -4,13 +4,16 @@ import json
 import shlex
 import sys
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 from PySide6.QtWidgets import QApplication, QLabel
 
+from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
@@ -18,7 +21,7 @@ from helios_desktop.qt.style.theme import DARK
 from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.support.fakes import NS, FakeCluster, add_to_fleet, open_cluster
 from tests.support.qt.steps import arrived
-from tests.support.qt.user import choose_action
+from tests.support.qt.user import choose_action, click
 from tests.support.recordings import journal, replay_of_copy
 from tests.support.waiting import until
 
@@ -138,3 +141,33 @@ async def test_alert_is_also_given_to_the_command(driver: WindowDriver, live: Fa
     wait(5, live)
     await until(lambda: path.exists() and bool(path.read_text("utf-8")))
     assert json.loads(path.read_text("utf-8"))["summary"].startswith("node1 is down")
+
+
+@pytest.mark.parametrize("saved_id", ["", "prod"])
+async def test_mute_survives_an_edit_and_a_click_ends_it(
+    driver: WindowDriver, live: FakeCluster, saved_id: str
+) -> None:
+    window = driver.host.window
+    program = driver.program
+    notifications: list[object] = []
+    driver.telling.alerting.notified.connect(notifications.append)
+    opened = driver.open(live)
+    old_key = opened.key
+    choose_action(window.commands["alerts.mute.1"])
+
+    opened.config = replace(opened.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
+    add_to_fleet(program.fleet, opened)
+    stored_mutes = Mutes(program.journals, program.now_ns)
+    assert stored_mutes.until_ns(opened.key) is not None
+    assert stored_mutes.until_ns(old_key) is None
+
+    lose_leader(live)
+    wait(5, live)
+    assert notifications == []
+    assert window.windowTitle().startswith("(1)")
+    assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", muted")
+
+    click(window.panels.header.unmute)
+    wait(1, live)
+    assert len(notifications) == 1
+    assert window.panels.header.unmute.isHidden()

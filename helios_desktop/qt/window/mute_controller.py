@@ -1,0 +1,88 @@
+"""Lets the user mute the alerts of the shown cluster, as for planned work."""
+
+from collections.abc import Iterator
+from functools import partial
+from typing import Final
+
+from helios_desktop.core.alerts.mutes import Mutes
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
+from helios_desktop.qt.status.header import RECORDER_NOT_MUTED, Header
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.window.banner import Banner
+from helios_protocol.timestamps import NS, EpochNs
+
+_HOURS: Final = (1, 4, 24)
+_HOUR_NS: Final = 3_600 * NS
+
+
+class MuteController:
+    """Begins and ends the mute of the shown cluster.
+
+    Args:
+        mutes: The mutes of all clusters.
+        view: Supplies the cluster.
+        header: Shows until when it is muted, on a button that ends the mute.
+        banner: Confirms each change.
+    """
+
+    def __init__(self, mutes: Mutes, view: ViewContext, header: Header, banner: Banner) -> None:
+        self._mutes = mutes
+        self._view = view
+        self._header = header
+        self._banner = banner
+        header.unmute.clicked.connect(self._unmute)
+
+    def create_actions(self) -> Iterator[Action]:
+        """Yield *Mute alerts* for each duration, and *Unmute alerts*."""
+        for hours in _HOURS:
+            yield Action(
+                id=f"alerts.mute.{hours}",
+                title=f"Mute alerts for &{plural(hours, 'hour')}",
+                run=partial(self._mute, hours),
+                place=MenuSection.ALERTS,
+                tip="Hold back this program's notifications about this cluster. Monitoring continues.",
+                needs=needs_connection,
+                synonyms="silence snooze maintenance downtime notifications",
+            )
+        yield Action(
+            id="alerts.unmute",
+            title="&Unmute alerts",
+            run=self._unmute,
+            place=MenuSection.ALERTS,
+            needs=self._needs_mute,
+            synonyms="end mute silence notifications",
+        )
+
+    def refresh(self) -> None:
+        """Update the header. Call it regularly, because a mute ends by itself."""
+        self._header.show_mute(self._until_ns())
+
+    def _until_ns(self) -> EpochNs | None:
+        cluster = self._view.navigator.cluster
+        return None if cluster is None else self._mutes.until_ns(cluster.key)
+
+    def _needs_mute(self, context: ActionContext) -> str:
+        return needs_connection(context) or ("" if self._until_ns() else "This cluster is not muted.")
+
+    def _mute(self, hours: int) -> None:
+        if (cluster := self._view.navigator.cluster) is None:
+            return
+        self._mutes.mute(cluster.key, hours * _HOUR_NS)
+
+        message = f"The alerts of {cluster.shown_config.name} are muted for {plural(hours, 'hour')}."
+        if cluster.monitor is not None and cluster.monitor.is_relayed:
+            message += f" {RECORDER_NOT_MUTED}"
+        self._confirm(message)
+
+    def _unmute(self) -> None:
+        if (cluster := self._view.navigator.cluster) is not None:
+            self._mutes.unmute(cluster.key)
+            self._confirm(f"The alerts of {cluster.shown_config.name} are no longer muted.")
+
+    def _confirm(self, message: str) -> None:
+        self.refresh()
+        if self._mutes.problem:
+            self._banner.show_error(f"{message} {self._mutes.problem}")
+        else:
+            self._banner.confirm(message)

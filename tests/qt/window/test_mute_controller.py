@@ -1,0 +1,58 @@
+"""The window mutes the shown cluster, and says until when."""
+
+import pytest
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QLineEdit
+
+from helios_desktop.core.model.formatting import minute_text
+from helios_desktop.core.monitor.feeds import RelayedFeed
+from helios_desktop.core.monitor.histories import key_of
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.fakes import NS, FakeCluster, FakeHost
+from tests.support.qt.user import choose, press
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("hours", [1, 4, 24])
+async def test_top_bar_shows_the_mute_until_its_end(
+    watching: MainWindow, host: FakeHost, live: FakeCluster, hours: int
+) -> None:
+    button = watching.panels.header.unmute
+    host.now_ns = live.now_ns
+    until_ns = live.now_ns + hours * 3_600 * NS
+    choose(watching, "Cluster", f"Mute alerts for {hours}")
+    assert button.isVisible()
+    assert button.text().endswith(minute_text(until_ns, watching.view.times, with_day=hours == 24))
+    assert "recorder" not in watching.panels.banner.text
+
+    host.now_ns = until_ns
+    watching.pacer.refresh()
+    assert button.isHidden()
+
+
+async def test_palette_mutes_and_the_menu_unmutes(watching: MainWindow, host: FakeHost, live: FakeCluster) -> None:
+    press(watching, "Ctrl+K")
+    (field,) = watching.command_controller.palette.findChildren(QLineEdit)
+    QTest.keyClicks(field, "silence 4 hours")
+    press(field, "Return")
+    await until(watching.panels.header.unmute.isVisible)
+
+    choose(watching, "Cluster", "Unmute alerts")
+    assert host.mutes.until_ns(key_of(live.monitor.config)) is None
+
+
+async def test_mute_says_that_a_recorder_still_alerts(watching: MainWindow, live: FakeCluster) -> None:
+    live.monitor.feed = RelayedFeed(live.monitor)
+    choose(watching, "Cluster", "Mute alerts for 1")
+    assert "the recorder still sends" in watching.panels.banner.text
+    assert watching.panels.header.unmute.text().startswith("Muted only here until")
+
+
+async def test_mute_that_cannot_be_saved_applies_and_says_so(watching: MainWindow, host: FakeHost) -> None:
+    host.journals.mkdir(parents=True, exist_ok=True)
+    (host.journals / "alerts").touch()
+    choose(watching, "Cluster", "Mute alerts for 1")
+    assert "lasts only until you quit" in watching.panels.banner.text
+    assert watching.panels.header.unmute.isVisible()
