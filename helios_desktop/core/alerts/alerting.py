@@ -30,7 +30,7 @@ class ClusterAlerting:
         notifier: Delivers the alerts to the webhook and the command. The caller must run `Notifier.run`.
         notify: Called with each alert that the settings select, when the alert begins, gets worse or is resolved.
             During quiet hours the call waits for their end, and is dropped if the alert both began and was resolved
-            meanwhile. The same holds while the notifier `is_muted`, but then the end of an alert does not wait.
+            meanwhile. The same holds during a mute (see `Notifier`), but then the end of an alert does not wait.
         on_change: Called after each change of `all`.
         now: Returns the local time, for quiet hours and for the number of the first alert.
     """
@@ -112,16 +112,16 @@ class ClusterAlerting:
         if not self._waiting or self._settings().is_quiet(self._now()):
             return
 
-        due = dict(self._waiting)
-        if self.notifier.is_muted():
-            due = {number: alert for number, alert in due.items() if alert.until_ns is not None}
-        for number, alert in due.items():
+        for number, alert in list(self._waiting.items()):
+            if alert.until_ns is None and self.notifier.is_muted(alert.key):
+                continue
             del self._waiting[number]
             if alert.until_ns is None:
                 self._notified.add(number)
+                self._notify(self._alerts.active.get(alert.key, alert))  # its text can have changed while it waited
             else:
                 self._notified.discard(number)
-            self._notify(alert)
+                self._notify(alert)
 
 
 def _texts(alerts: Alerts) -> list[str]:

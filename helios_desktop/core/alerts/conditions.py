@@ -273,6 +273,13 @@ class Alerts(Struct, frozen=True, gc=False):
     present: frozenset[str] = frozenset()
 
 
+def ending_keys(alerts: Alerts, state: ClusterState) -> set[AlertKey]:
+    """Return the keys of the alerts that only wait to be resolved: they are cleared, or their members are back."""
+    keys = set(alerts.cleared)
+    keys.update(("incident", incident.subject) for incident in state.open_incidents if incident.back_ns)
+    return keys
+
+
 def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tuple[Alerts, tuple[Alert, ...]]:
     """Begin, update and resolve alerts. An alert neither begins nor ends while its condition is unknown.
 

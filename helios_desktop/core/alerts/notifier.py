@@ -18,7 +18,7 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.alerts import notification_log
-from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.alert import Alert, AlertKey
 from helios_desktop.core.alerts.channels import (
     AlertChannel,
     DeliveryError,
@@ -27,7 +27,7 @@ from helios_desktop.core.alerts.channels import (
     channels_of,
     deliver,
 )
-from helios_desktop.core.alerts.conditions import Alerts
+from helios_desktop.core.alerts.conditions import Alerts, ending_keys
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.alerts.reconciler import EXCHANGE_CHECKS, LAG_CHECKS, OWN_KINDS, AlertCheck, Reconciler
 from helios_desktop.core.config.settings import AlertKind, AlertSettings
@@ -89,12 +89,13 @@ class Notifier:
         self._settings = settings
         self._path = path
         self._is_sending = is_sending
-        self.is_muted = is_muted
+        self._is_muted = is_muted
         self._now = now
         self._sleep = sleep
 
         self._entries = {} if path is None else _read(path)
         self._reconciler = Reconciler()
+        self._muted_keys: set[AlertKey] = set()
 
         self._checks_due = Counter[tuple[str, AlertChannel]]()
         self._failures: dict[AlertChannel, str] = {}
@@ -128,6 +129,10 @@ class Notifier:
         """The kinds of the alerts whose end a channel has not received yet."""
         channels = channels_of(self._settings())
         return {entry.kind for entry in self._entries.values() if not entry.resolved or any(map(entry.due, channels))}
+
+    def is_muted(self, key: AlertKey) -> bool:
+        """Return whether a mute holds back the alert with this key."""
+        return self._is_muted() or key in self._muted_keys
 
     # The notification log
 
@@ -166,9 +171,15 @@ class Notifier:
             self._has_file = True
             self._is_changed.set()  # the first save reserves the disk space
 
-        is_silent = settings.is_quiet(self._now()) or self.is_muted()
-        active = alerts.active.values() if channels and not is_silent else ()
-        wanted = [alert for alert in active if settings.notifies(alert.kind, config.saved_id)]
+        if self._is_muted():
+            self._muted_keys = set(alerts.active)
+        else:
+            # An alert stays active for a while after a repair. That must not page anybody when the mute ends.
+            self._muted_keys &= ending_keys(alerts, source.state)
+
+        active = alerts.active.values() if channels and not settings.is_quiet(self._now()) else ()
+        unmuted = (alert for alert in active if not self.is_muted(alert.key))
+        wanted = [alert for alert in unmuted if settings.notifies(alert.kind, config.saved_id)]
         check = AlertCheck(
             cluster=config.name,
             environment=environment_of(source),
@@ -178,6 +189,7 @@ class Notifier:
             wanted=wanted,
             channels=channels,
             has_lease=self._is_sending(),
+            muted=self._muted_keys,
         )
         entries = self._reconciler.reconcile(self._entries, check)
 
@@ -224,12 +236,15 @@ class Notifier:
         }
 
     def _undelivered(self, channel: AlertChannel) -> dict[str, Notification]:
-        due = {key: notification for key, entry in self._entries.items() if (notification := entry.due(channel))}
+        due = {}
+        for key, entry in self._entries.items():
+            notification = entry.due_end(channel) if self.is_muted(entry.key) else entry.due(channel)
+            if notification is not None:
+                due[key] = notification
+
         settings = self._settings()
         if not due or channel not in channels_of(settings) or settings.is_quiet(self._now()):
             return {}
-        if self.is_muted():
-            return {key: end for key in due if (end := self._entries[key].due_end(channel))}
         return due
 
     # Saving and delivering

@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts import notification_log
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
 from helios_desktop.core.alerts.channels import AlertChannel
-from helios_desktop.core.alerts.conditions import Alerts, is_reporting, seems_over
+from helios_desktop.core.alerts.conditions import Alerts, ending_keys, is_reporting, seems_over
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import ClusterState
@@ -54,6 +54,7 @@ class AlertCheck:
         wanted: The active alerts that can get a new entry now, according to the settings.
         channels: The channels that are set.
         has_lease: Whether this recorder sends the cluster's alerts; False for a standby.
+        muted: The keys of the alerts that a mute holds back. Their entries get no updates, but can be resolved.
     """
 
     cluster: str
@@ -64,6 +65,7 @@ class AlertCheck:
     wanted: Collection[Alert]
     channels: Collection[AlertChannel]
     has_lease: bool
+    muted: Collection[AlertKey] = ()
 
     def decides(self, kind: AlertKind) -> bool:
         """Return whether this recorder is responsible for alerts of this kind: with the lease, or for `OWN_KINDS`."""
@@ -77,12 +79,8 @@ class AlertCheck:
         return alert.kind != "incident" or any(map(is_reporting, self.state.active_observers))
 
     def is_current(self, alert: Alert) -> bool:
-        """Return whether the condition of an active alert still holds.
-
-        False if the alert only waits to be resolved: it is in `Alerts.cleared`, or its incident has a `back_ns`.
-        """
-        back = (("incident", incident.subject) for incident in self.state.open_incidents if incident.back_ns)
-        return alert.key not in {*self.alerts.cleared, *back}
+        """Return whether the condition of an active alert still holds."""
+        return alert.key not in ending_keys(self.alerts, self.state)
 
     def end_of(self, number: int | None) -> Alert | None:
         """Return the resolved alert with this `Alert.number`; None if it is active or unknown, or `number` is None."""
@@ -203,6 +201,9 @@ class Reconciler:
         entry = notification_log.with_channels(entry, check.channels)
         if check.can_see(alert):
             entry = notification_log.with_vote(entry, is_over=False)
+        if alert.key in check.muted:
+            return entry
+
         names = self._announcements[entry.active.id]
         taken = set(names.values())
         troubles = frozenset(

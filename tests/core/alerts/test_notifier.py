@@ -295,6 +295,36 @@ async def test_alert_that_got_worse_during_a_mute_is_sent_again_at_its_end(chat:
         assert [body["severity"] for body in await delivered(cluster, chat)] == ["critical"]
 
 
+def repair_outage_during_mute(cluster: ClusterWithMonitor) -> None:
+    cluster.is_muted = True
+    cluster.run(20, but=("node2", "node3"))
+    cluster.run(20)
+    cluster.is_muted = False
+    cluster.run(5)
+
+
+@pytest.mark.parametrize(("down_before", "expected"), [((), []), (("node3",), ["active", "resolved"])])
+async def test_outage_that_was_repaired_just_before_the_end_of_a_mute_is_not_sent(
+    chat: Chat, down_before: tuple[str, ...], expected: list[str]
+) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=down_before)
+        bodies = await delivered(cluster, chat)
+        repair_outage_during_mute(cluster)
+        cluster.run(60)
+        bodies += await delivered(cluster, chat)
+    assert statuses(bodies) == expected
+    assert len(cluster.notified) == len(expected)
+
+
+async def test_trouble_that_returns_after_a_mute_is_sent_as_it_is_then(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        repair_outage_during_mute(cluster)
+        cluster.run(20, but=("node3",))
+        assert statuses(await delivered(cluster, chat)) == ["active"]
+    assert cluster.notified[0].text.startswith("node3 is down")
+
+
 async def test_earlier_alert_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.wait(60)
