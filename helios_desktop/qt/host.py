@@ -42,6 +42,12 @@ class AppInterface(Protocol):
         An unreachable cluster raises no error: the window shows the problem.
         """
 
+    async def reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
+        """Apply new settings to an open cluster. Its history continues."""
+
+    async def close(self, cluster: OpenCluster) -> None:
+        """Stop monitoring a cluster, and tell the user."""
+
     async def open_recording(self, *paths: Path) -> None:
         """Load and show a recording or logs, unless the user cancels. The live cluster is still monitored.
 

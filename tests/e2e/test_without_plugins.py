@@ -23,7 +23,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.connect.connect_form import ConnectForm
 
 application = QApplication([])
-form = ConnectForm(SavedCluster(id="a", name="a", addresses=("ssh://ada@cp1",)), only_saves=False)
+form = ConnectForm(SavedCluster(id="a", name="a", addresses=("ssh://ada@cp1",)))
 form.address.setText("ada@cp1")
 print([choice.title for choice in form.choices.buttons], form.choice.title)
 """

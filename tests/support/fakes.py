@@ -208,6 +208,14 @@ class FakeHost:
         """Write it down."""
         self.configs.append(config)
 
+    async def reconfigure(self, _cluster: OpenCluster, config: ClusterConfig) -> None:
+        """Write it down."""
+        self.configs.append(config)
+
+    async def close(self, cluster: OpenCluster) -> None:
+        """Remove it from the open clusters."""
+        self.opened = tuple(other for other in self.opened if other is not cluster)
+
     async def open_recording(self, *paths: Path) -> None:
         """Write it down."""
         self.recordings += paths

@@ -55,6 +55,7 @@ class ClusterConfig:
         last_username: Offered when the user signs in, if `credentials` have none.
         saved_id: The ID of the saved cluster, "" for none.
         begins_history: If this saved cluster has no history yet, it does not take over that of its addresses.
+        former_addresses: The addresses before a change of the open cluster, by which its history is found.
         metrics_port: Where the members have their metrics, 0 to try the usual ports.
         jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
         ask: Asks the user for what SSH needs; None if there is no user.
@@ -84,6 +85,7 @@ class ClusterConfig:
     last_username: str = field(default="", compare=False)
     saved_id: str = ""
     begins_history: bool = field(default=False, compare=False)
+    former_addresses: tuple[Address, ...] = field(default=(), compare=False)
     metrics_port: int = 0
     jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)
@@ -101,6 +103,10 @@ class ClusterConfig:
     def address(self) -> Address:
         """Return the first address."""
         return self.addresses[0]
+
+    def named_like(self, other: "ClusterConfig") -> "ClusterConfig":
+        """Return a copy with the name and the label of `other`, on which no connection depends."""
+        return replace(self, name=other.name, environment=other.environment, colour=other.colour)
 
     def endpoint(self, address: Address) -> Endpoint:
         """Return how to connect to one server of this cluster."""

@@ -337,9 +337,9 @@ def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
         raise InvalidOptionError("A private key needs its certificate: add --cert FILE.")
 
     return Tls(
-        ca_file=str(source.ca_file or saved.ca_file),
-        cert_file=str(source.cert_file or saved.cert_file),
-        key_file=str(source.key_file or "") if source.cert_file else saved.key_file,
+        ca_file=str(source.ca_file or saved.tls.ca_file),
+        cert_file=str(source.cert_file or saved.tls.cert_file),
+        key_file=str(source.key_file or "") if source.cert_file else saved.tls.key_file,
         server_name=_server_name(source, saved),
         skips_verify=source.insecure_skip_tls_verify or saved.insecure_skip_tls_verify,
     )

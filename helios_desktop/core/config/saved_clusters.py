@@ -9,6 +9,7 @@ docs/reference/saved-clusters.md lists all keys. No secret is in this file: see 
 """
 
 import asyncio
+import os
 import re
 import secrets
 import unicodedata
@@ -37,6 +38,7 @@ from helios_desktop.core.config.toml_file import (
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.registry import accepts_tokens
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -101,6 +103,17 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
     id: str
 
     @property
+    def tls(self) -> Tls:
+        """The TLS settings, with absolute paths. The server name is not validated."""
+        return Tls(
+            ca_file=absolute_path(self.ca_file),
+            cert_file=absolute_path(self.cert_file),
+            key_file=absolute_path(self.key_file),
+            server_name=self.tls_server_name,
+            skips_verify=self.insecure_skip_tls_verify,
+        )
+
+    @property
     def needs_secret(self) -> bool:
         """Whether the cluster can have a saved secret: it has a username, or addresses that accept tokens.
 
@@ -110,6 +123,18 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
             return bool(self.username) or accepts_tokens(parse_addresses("\n".join(self.addresses)))
         except AddressError:
             return True
+
+
+def absolute_path(text: str) -> str:
+    """Return a typed path as an absolute path, with `~` expanded; "" for blank text.
+
+    Symbolic links are not resolved, because renewing a certificate can change their target.
+    """
+    text = text.strip()
+    if not text or "\0" in text:
+        return text
+    # `Path.expanduser` raises an error for an unknown user.
+    return str(Path(os.path.expanduser(text)).absolute())  # noqa: PTH111
 
 
 class SavedClusterError(Exception):

@@ -1,7 +1,7 @@
 """Tests the connection to all servers of a cluster together, while the user waits, and looks at its members."""
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext
 from typing import Final
 
@@ -55,17 +55,24 @@ class ClusterCheck:
     Args:
         config: The cluster to test.
         on_change: Is called after each new result.
+        new_addresses: Those that were just entered. If one seems to be down, it may be mistyped instead.
 
     Attributes:
         results: The results of the steps that were not skipped, by server.
         state: What a monitor saw after the steps; None until then, or if the test is not `is_ready`.
     """
 
-    def __init__(self, config: ClusterConfig, on_change: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self,
+        config: ClusterConfig,
+        on_change: Callable[[], None] = lambda: None,
+        new_addresses: Collection[Address] = (),
+    ) -> None:
         self.config = config
         self.results: dict[Address, list[CheckResult]] = {address: [] for address in config.addresses}
         self.state: ClusterState | None = None
         self._on_change = on_change
+        self._new_addresses = new_addresses
         self._now_ns = make_clock()
 
     @property
@@ -82,12 +89,12 @@ class ClusterCheck:
             failed_steps = [result for result in results if result.outcome is Outcome.FAILED]
             if failed_steps and address not in working:
                 failures.append((address, failed_steps[0]))
-        return dict(sorted(failures, key=lambda item: (item[1].cause not in REFUSED_LOGINS, _is_down(item[1]))))
+        return dict(sorted(failures, key=lambda item: (item[1].cause not in REFUSED_LOGINS, self._is_down(*item))))
 
     @property
     def is_ready(self) -> bool:
         """Whether nothing speaks against connecting: a server works, and each of the others works or is down."""
-        down = [result for result in self.failures.values() if _is_down(result)]
+        down = [address for address, result in self.failures.items() if self._is_down(address, result)]
         return bool(self.working) and len(self.working) + len(down) == len(self.results)
 
     @property
@@ -125,6 +132,10 @@ class ClusterCheck:
                     )
         if self.is_ready:
             await self._watch_members()
+
+    def _is_down(self, address: Address, failure: CheckResult) -> bool:
+        may_be_typo = address in self._new_addresses or failure.diagnosis is Diagnosis.SSH_UNKNOWN_HOST
+        return failure.cause in _DOWN and not may_be_typo
 
     async def _check(self, address: Address, has_tried_login: asyncio.Event) -> None:
         async with aclosing(check(self.config, address, now_ns=self._now_ns, watch_s=0)) as results:
@@ -172,11 +183,6 @@ def _is_complete(state: ClusterState) -> bool:
 
 def _shows_status(result: CheckResult) -> bool:
     return result.cause in POLLED_INSTEAD or (result.step in _STATUS_STEPS and result.outcome is not Outcome.FAILED)
-
-
-def _is_down(failure: CheckResult) -> bool:
-    """A name that cannot be resolved is more likely a typo."""
-    return failure.cause in _DOWN and failure.diagnosis is not Diagnosis.SSH_UNKNOWN_HOST
 
 
 def _may_recover(failure: CheckResult) -> bool:

@@ -1,7 +1,7 @@
 """All open clusters. Each is watched by its own task, so an error in one does not affect the others."""
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from functools import partial
@@ -122,24 +122,29 @@ class Fleet:
         Returns:
             The cluster, as soon as it has a `monitor`, or a `message` that says why there is nothing to show.
         """
-        is_retry = config.credentials.is_typed and self.refused.allow(config.credentials)
         opened = self.find(config)
         if opened is None:
+            self._allow_typed_password(config)
             opened = OpenCluster(config)
             self._start_watching(opened)
         else:
-            config = _merged(opened.config, config)
-            continues = not is_retry and self._is_running(opened) and _try_to_continue(opened, config)
-            opened.config = config
-            if continues:
-                self._notify()
-            else:
-                self._cancel(opened)
-                opened.is_ready.clear()
-                self._start_watching(opened)
+            self._apply(opened, _merged(opened.config, config))
 
         await opened.is_ready.wait()
         return opened
+
+    async def reconfigure(self, opened: OpenCluster, config: ClusterConfig) -> None:
+        """Replace the settings of a cluster, unless it was closed. Its history and its subscriptions continue.
+
+        A new name or label drops no connection. The method returns at the same point as `open`.
+        """
+        if opened not in self._opened:
+            return
+
+        # A cluster that is saved for the first time has no other history to switch to.
+        opened.config = replace(opened.config, saved_id=config.saved_id)
+        self._apply(opened, replace(config, topics=opened.config.topics))
+        await opened.is_ready.wait()
 
     async def open_demo(self) -> OpenCluster:
         """Serve and watch the demo cluster, or return it if it is open. Raises OSError if it cannot be served."""
@@ -169,6 +174,22 @@ class Fleet:
     async def end(self) -> None:
         """Close all clusters. None may be opened afterwards."""
         await self._running.close()
+
+    def _apply(self, opened: OpenCluster, config: ClusterConfig) -> None:
+        """Give new settings to the running monitor, or replace it if it cannot adopt them."""
+        is_retry = self._allow_typed_password(config)
+        continues = not is_retry and self._is_running(opened) and _try_to_continue(opened, config)
+        opened.config = replace(config, former_addresses=opened.config.addresses)
+        if continues:
+            self._notify()
+        else:
+            self._cancel(opened)
+            opened.is_ready.clear()
+            self._start_watching(opened)
+
+    def _allow_typed_password(self, config: ClusterConfig) -> bool:
+        """Allow a password that the user has just typed, and return whether it had been refused."""
+        return config.credentials.is_typed and self.refused.allow(config.credentials)
 
     # Tasks
 
@@ -208,6 +229,8 @@ class Fleet:
             if monitor.topics != opened.config.topics:  # they were changed under the monitor that it replaces
                 monitor.subscribe(opened.config.topics)
             monitor.listen_to_topics(keep_topics)
+            if opened.monitor is not None and opened.monitor.recording_path == monitor.recording_path:
+                monitor.doubt = opened.monitor.doubt  # the history is still mixed
             opened.monitor = monitor
             opened.message = ""
             opened.is_ready.set()
@@ -263,6 +286,11 @@ class Fleet:
             listener()
 
 
+def find_saved(clusters: Iterable[OpenCluster], saved_id: str) -> OpenCluster | None:
+    """Return the open cluster with this `SavedCluster.id`, or None."""
+    return next((cluster for cluster in clusters if cluster.config.saved_id == saved_id), None)
+
+
 def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
     """Return how to watch a cluster that is opened again. An address alone takes away no name, gateway or login."""
     wanted = replace(wanted, topics=present.topics)
@@ -282,10 +310,17 @@ def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
 
 
 def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
-    """Return whether the monitor continues with these settings. It is given any further addresses."""
+    """Return whether the monitor continues with these settings. It is given the name and any further addresses."""
     present = replace(opened.config, login_path=config.login_path)  # that may have been learnt since
-    if present.addresses == config.addresses or opened.monitor is None:
+    monitor = opened.monitor
+    if monitor is None:
         return present == config
-    if replace(present, name=config.name, addresses=config.addresses) != config:
+    if replace(present.named_like(config), addresses=config.addresses) != config:
         return False
-    return opened.monitor.add_gateways(config)
+    if present.addresses != config.addresses and not monitor.add_gateways(config):
+        return False
+
+    # Without a change, a name that a recorder has sent stays.
+    if present != config or monitor.config.saved_id != config.saved_id:
+        monitor.rename(config)
+    return True

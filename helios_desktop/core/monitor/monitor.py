@@ -307,8 +307,12 @@ class Monitor:
         for listener in self._topic_listeners:
             listener()
 
+    def rename(self, config: ClusterConfig) -> None:
+        """Adopt the name, the label and the saved ID of `config`. All connections stay."""
+        self.config = dataclasses.replace(self.config.named_like(config), saved_id=config.saved_id)
+
     def add_gateways(self, config: ClusterConfig) -> bool:
-        """Connect to the new addresses in `config` and adopt its name. Open connections and other settings stay.
+        """Connect to the new addresses in `config`. Open connections and other settings stay.
 
         Returns:
             False if nothing was changed, and a new monitor is needed: `config` lacks a current address, or this monitor
@@ -321,7 +325,7 @@ class Monitor:
         if not (has_session_per_address and keeps_all_addresses):
             return False
 
-        self.config = dataclasses.replace(self.config, name=config.name, addresses=config.addresses)
+        self.config = dataclasses.replace(self.config, addresses=config.addresses)
         self._sessions.start(self._group)
         return True
 

@@ -128,6 +128,8 @@ def _history_of(config: ClusterConfig, default: Path) -> History:
     # Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree.
     if _is_own_demo(config) or config.is_unattended:
         return History(default, key, {})
+    if config.former_addresses:
+        key = key_of(replace(config, addresses=config.former_addresses))
     if config.begins_history:
         key = key._replace(places=frozenset())
     return choose_history(key, default)
@@ -137,7 +139,7 @@ def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
     key = key_of(config)
     remarks = {"remarks": "\n".join(config.remarks)}
-    if history.key.owner and not key.owner:
+    if history.key.owner and history.key.owner != key.owner:
         return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS} | remarks
 
     # Without places, no window takes over the journal of a recorder, or applies its own retention to it.

@@ -66,7 +66,7 @@ class WindowHost:
         self.window = MainWindow(self, app, layout, theme)
         self._navigator = self.window.view.navigator
         self._navigator.shown_changed.connect(self._follow_navigator)
-        self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self._close(cluster)))
+        self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self.close(cluster)))
 
         program.secrets.warn = self.window.show_error
         program.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
@@ -117,6 +117,10 @@ class WindowHost:
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
             await fleet.close(replaced)  # it would go on recording the new cluster
         await self._show(fleet.open(config))
+
+    async def reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
+        """Apply new settings to an open cluster. Its history continues."""
+        await self._program.fleet.reconfigure(cluster, config)
 
     async def _show(self, opening: Awaitable[OpenCluster]) -> None:
         has_gone_back = self._navigator.begin_loading()
@@ -171,7 +175,8 @@ class WindowHost:
             if warning:
                 window.show_error(warning)
 
-    async def _close(self, cluster: OpenCluster) -> None:
+    async def close(self, cluster: OpenCluster) -> None:
+        """Stop monitoring a cluster, and tell the user."""
         await self._program.fleet.close(cluster)
         self.window.panels.banner.confirm(f"{cluster.shown_config.name} was closed, and is no longer monitored.")
 

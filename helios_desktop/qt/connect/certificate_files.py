@@ -1,6 +1,5 @@
 """Describes the files for TLS in a few words, as soon as they are chosen. Without Qt."""
 
-import os
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -29,18 +28,6 @@ class FileNote(NamedTuple):
 
 class _UnusableError(Exception):
     """The message is the text of a `FileNote`."""
-
-
-def absolute_path(text: str) -> str:
-    """Return a typed path as an absolute path, with `~` expanded; "" for blank text.
-
-    Symbolic links are not resolved, because renewing a certificate can change their target.
-    """
-    text = text.strip()
-    if not text or "\0" in text:
-        return text
-    # `Path.expanduser` raises an error for an unknown user.
-    return str(Path(os.path.expanduser(text)).absolute())  # noqa: PTH111
 
 
 def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNote:

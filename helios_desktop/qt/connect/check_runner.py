@@ -16,6 +16,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import Outcome
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.check_summary import CheckSummary, SummaryRow, details_text, progress, summarise
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE
@@ -92,10 +93,10 @@ class ConnectionTest(QWidget):
         """Whether a test has been started, and has neither finished nor been stopped."""
         return self._task is not None
 
-    def start(self, config: ClusterConfig) -> None:
-        """Start to test the connection in a task, and cancel any earlier test. Needs the running event loop."""
+    def start(self, config: ClusterConfig, new_addresses: Sequence[Address]) -> None:
+        """Start a `ClusterCheck` with these arguments in a task, and cancel any earlier test."""
         self.stop()
-        check = ClusterCheck(config, lambda: self._on_result(check))
+        check = ClusterCheck(config, lambda: self._on_result(check), new_addresses)
         self.check = check
         self._task = self._tasks.start(self._run(check))
         self._on_result(check)

@@ -313,7 +313,11 @@ def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> s
 
     servers = [address.name for address, result in check.failures.items() if result.cause is failure.cause]
     if len(servers) < len(check.results) and failure.cause is not Cause.BAD_CREDENTIALS:
-        return f"At {members_text(servers)}. {detail}".rstrip()
+        detail = f"At {members_text(servers)}. {detail}".rstrip()
+
+    other_servers = [address.name for address in check.failures if address.name not in servers]
+    if other_servers:
+        return f"{detail} The test also failed at {members_text(other_servers)}.".lstrip()
     return detail
 
 

@@ -15,14 +15,16 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins, release_logins_later
+from helios_desktop.core.monitor.fleet import OpenCluster, find_saved
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.registry import file_source
-from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
+from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.question_dialog import Questions
+from helios_desktop.qt.connect.stored_login import StoredLogin
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.navigator import Navigator
@@ -101,6 +103,14 @@ class ConnectController:
                 synonyms="etcd logs journalctl import past incident",
             )
 
+        yield Action(
+            "cluster.edit",
+            "&Edit connection…",
+            self.edit_shown,
+            MenuSection.CONNECTION,
+            needs=_needs_real_cluster,
+            synonyms="change address password token certificate rename label",
+        )
         yield Action(
             "cluster.reconnect",
             "&Reconnect now",
@@ -209,8 +219,8 @@ class ConnectController:
             added: Further addresses as typed, such as `gw2:8443, gw3:8443`. Ignored if `dropped` is given.
             dropped: The name of the gateway to remove, such as `gw1:8443`; "" for none.
         """
-        if (monitor := self._navigator.live) is not None:
-            self._start(partial(self._change_gateways, monitor.config, added, dropped))
+        if (cluster := self._navigator.cluster) is not None:
+            self._start(partial(self._change_gateways, cluster, added, dropped))
 
     def compare_data(self) -> None:
         """Open the dialog that compares the data of the shown cluster's members."""
@@ -218,8 +228,13 @@ class ConnectController:
             CompareDialog(self._window, monitor, self._tasks).open()
 
     def edit(self, saved_cluster: SavedCluster) -> None:
-        """Open the dialog that edits and saves a cluster without connecting to it. Return without waiting."""
-        self._start(partial(self._edit, saved_cluster))
+        """Open the dialog that edits a saved cluster, without waiting. If it is open, *Save* applies at once."""
+        self._start(partial(self._edit, saved_cluster, find_saved(self._host.opened, saved_cluster.id)))
+
+    def edit_shown(self) -> None:
+        """Open the dialog that edits the shown cluster, which need not be saved. Return without waiting."""
+        if (cluster := self._navigator.cluster) is not None:
+            self._start(partial(self._edit, self._saved_cluster_of(cluster.config), cluster))
 
     # Running a command
 
@@ -262,7 +277,8 @@ class ConnectController:
         else:
             await self._host.connect(config)
 
-    async def _change_gateways(self, config: ClusterConfig, added: str, dropped: str) -> None:
+    async def _change_gateways(self, cluster: OpenCluster, added: str, dropped: str) -> None:
+        config = cluster.shown_config
         old_cluster = self._saved_cluster_of(config)
         addresses = parse_addresses("\n".join(old_cluster.addresses))
         if not dropped:
@@ -274,7 +290,17 @@ class ConnectController:
         if saved_cluster.id:
             self._host.saved_clusters.save(saved_cluster)
             self._list_saved_clusters()
-        await self._host.connect(dataclasses.replace(new_config, read_credentials=config.read_credentials))
+        await self._reconfigure(cluster, new_config)
+
+    async def _reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
+        old_config = cluster.shown_config
+        credentials = config.credentials
+        if credentials == old_config.credentials:
+            config = dataclasses.replace(config, read_credentials=old_config.read_credentials)
+        elif not credentials.has_secret:
+            # The window asks for the password. An empty one would count as a failed login.
+            config = dataclasses.replace(config, credentials=Credentials(), last_username=credentials.username)
+        await self._host.reconfigure(cluster, config)
 
     async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> None:
         for saved_cluster in saved_clusters:
@@ -301,16 +327,21 @@ class ConnectController:
             return
 
         had_secret = known is not None and known.needs_secret
-        if answer.saved_id and (unsaved_cluster(answer.config).needs_secret or had_secret):
-            await self._store_secrets(answer.saved_id, answer.config.credentials)
+        if had_secret or (answer.saved_id and unsaved_cluster(answer.config).needs_secret):
+            await self._store_secrets(answer)
 
         begins_history = begins_history and bool(answer.config.saved_id)
         await self._host.connect(dataclasses.replace(answer.config, begins_history=begins_history))
 
-    async def _store_secrets(self, saved_id: str, credentials: Credentials) -> None:
-        """Store exactly what was typed, so that an old password is never used beside a new token."""
+    async def _store_secrets(self, answer: Answer) -> None:
+        """Store exactly what is to be remembered, so that an old password is never used beside a new token."""
+        saved_id = answer.config.saved_id
+        if not saved_id:
+            return
+
+        credentials = answer.config.credentials if answer.saved_id else Credentials()
         secrets = self._host.secrets
-        if credentials.has_login:
+        if credentials.password or (credentials.has_login and credentials.is_typed):
             await secrets.set(saved_id, "password", credentials.password)
         else:
             await secrets.delete(saved_id, "password")
@@ -319,16 +350,31 @@ class ConnectController:
         else:
             await secrets.delete(saved_id, "token")
 
-    async def _edit(self, saved_cluster: SavedCluster) -> None:
-        answer = await self._run_dialog(saved_cluster, only_saves=True)
+    async def _edit(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> None:
+        login = await self._stored_login(saved_cluster, cluster)
+        answer = await self._run_dialog(saved_cluster, stored_login=login, connects=cluster is not None)
         if not isinstance(answer, Answer):
             return
 
-        credentials = answer.config.credentials
-        has_dropped_login = saved_cluster.needs_secret and not unsaved_cluster(answer.config).needs_secret
-        if answer.saved_id and (credentials.password or credentials.token or has_dropped_login):
-            await self._store_secrets(answer.saved_id, credentials)
         self._list_saved_clusters()
+        if cluster is not None:
+            await self._reconfigure(cluster, answer.config)
+
+        # Only a change is written, because a locked keyring looks like an empty one.
+        credentials = answer.config.credentials
+        remembered_id = saved_cluster.id if login.is_remembered else ""
+        has_changed_choice = credentials.has_secret and answer.saved_id != remembered_id
+        if credentials.is_typed or credentials != login.credentials or has_changed_choice:
+            await self._store_secrets(answer)
+
+    async def _stored_login(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> StoredLogin:
+        in_keyring = await load_credentials(saved_cluster, self._host.secrets) or Credentials(saved_cluster.username)
+        if cluster is None or cluster.shown_config.credentials.is_anonymous:
+            return StoredLogin(in_keyring, [saved_cluster])
+
+        config = cluster.shown_config
+        is_remembered = in_keyring.has_secret or not saved_cluster.id
+        return StoredLogin(config.credentials, [unsaved_cluster(config)], is_remembered)
 
     # The Connect dialog
 
@@ -337,7 +383,8 @@ class ConnectController:
         known: SavedCluster | None,
         reason: str = "",
         *,
-        only_saves: bool = False,
+        stored_login: StoredLogin | None = None,
+        connects: bool = True,
         logs: Sequence[Path] | None = None,
     ) -> Answer | tuple[Path, ...] | None:
         """Return a cluster, log files, or None if it was cancelled. With `logs`, it begins at *Log files*."""
@@ -348,7 +395,8 @@ class ConnectController:
             self._tasks,
             known=known,
             reason=reason if logs is None else "",
-            only_saves=only_saves,
+            stored_login=stored_login,
+            connects=connects,
             run_check=partial(self._check, logins),
         )
         if logs is not None:
@@ -361,7 +409,7 @@ class ConnectController:
         finally:
             dialog.deleteLater()
             uses_ssh = dialog.answer is not None and any(address.is_ssh for address in dialog.answer.config.addresses)
-            if uses_ssh and not only_saves:
+            if uses_ssh and connects:
                 self._tasks.start(release_logins_later(logins))
             else:
                 await logins.aclose()
@@ -385,3 +433,7 @@ class ConnectController:
         except SavedClusterError:
             saved_cluster = None
         return saved_cluster or unsaved_cluster(config)
+
+
+def _needs_real_cluster(context: ActionContext) -> str:
+    return "The demo has no connection settings." if context.is_demo else needs_connection(context)

@@ -1,22 +1,24 @@
 """The dialog that connects to a cluster: a choice, its fields at the left, and the connection test at the right."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QStackedLayout, QWidget
+from PySide6.QtCore import Qt, QTimer
+from PySide6.QtWidgets import QMessageBox, QStackedLayout, QWidget
 
 from helios_desktop.core.config.choices import GATEWAY, LOGS, DialogChoice, ssh_choice
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.log_files import LogFiles
-from helios_desktop.qt.connect.targets import TargetError, make_config
+from helios_desktop.qt.connect.stored_login import StoredLogin
+from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster, valid_addresses
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.boxes import hbox, scroll_area
 from helios_desktop.qt.widgets.buttons import make_button
@@ -50,7 +52,8 @@ class ConnectDialog(ModalDialog):
         tasks: Runs the connection test.
         known: The saved cluster that fills the fields initially, if any.
         reason: A warning above the form, such as why the dialog is shown again; "" for none.
-        only_saves: Edit a saved cluster without connecting. A name is required, a secret is not.
+        stored_login: The present login of `known`, to edit that cluster; None to connect to a cluster.
+        connects: False if the edited cluster is closed, and stays so.
         run_check: Runs a test. Closing the dialog or changing a field cancels it.
 
     Attributes:
@@ -66,19 +69,22 @@ class ConnectDialog(ModalDialog):
         *,
         known: SavedCluster | None = None,
         reason: str = "",
-        only_saves: bool = False,
+        stored_login: StoredLogin | None = None,
+        connects: bool = True,
         run_check: RunCheck = ClusterCheck.run,
     ) -> None:
-        super().__init__("Edit a saved cluster" if only_saves else "Connect to a cluster", parent, height=_HEIGHT)
+        super().__init__("Edit connection" if stored_login else "Connect to a cluster", parent, height=_HEIGHT)
         self._saved_clusters = saved_clusters
         self._original = known
-        self._only_saves = only_saves
+        self._stored_login = stored_login
+        self._is_editing = stored_login is not None
+        self._connects = connects
         self._is_connecting = False
         """Whether the dialog closes as soon as the running test allows it."""
         self.answer: Answer | None = None
 
         self.reason = make_note(reason, kind="problem")
-        self.form = ConnectForm(known, only_saves=only_saves)
+        self.form = ConnectForm(known, stored_login)
         self.test = ConnectionTest(tasks, run_check)
         self.logs = LogFiles()
         self._cluster_page = QWidget()
@@ -88,7 +94,7 @@ class ConnectDialog(ModalDialog):
         self._build()
         self._on_test_change()
 
-        if known is None or only_saves:
+        if known is None or self._is_editing:
             self.form.address.setFocus()
         elif known.username:
             self.form.focus_row("password")
@@ -134,8 +140,8 @@ class ConnectDialog(ModalDialog):
         """Test the connection unless it has been tested, and accept the dialog once the test has passed.
 
         A further call connects anyway if the running test has found a working server, or if the failed test
-        `is_worth_watching`, as in an outage. A login that was just refused is not sent again. Log files, and a cluster
-        that is edited with `only_saves`, are accepted without a test.
+        `is_worth_watching`, as in an outage. A login that was just refused is not sent again. Log files, and an edit
+        without a new address, are accepted without a test.
         """
         check = self.test.check
         is_ready = check is not None and check.is_ready
@@ -143,16 +149,30 @@ class ConnectDialog(ModalDialog):
             super().accept()
         elif self.has_logs:
             self.logs.show_error("Add at least one file or folder.")
-        elif self._only_saves or is_ready or self._may_connect_anyway:
+        elif is_ready or self._may_connect_anyway or not self._needs_test():
             self._finish()
         elif check is not None and not self.test.is_running and self._was_refused(check):
             message = "This login was just refused. Change it, or choose Test again."
             self.form.show_error(self.test.summary.field, message)
         else:
             if not self.test.is_running:
-                self._start_test()
+                self._start_test(self.accept)
             self._is_connecting = self.test.is_running
             self._on_test_change()
+
+    def _needs_test(self) -> bool:
+        if not self._is_editing:
+            return True
+        config = self._config(self._saved_cluster())
+        return config is not None and bool(self._new_addresses(config)) and not self._lacks_password(config)
+
+    def _new_addresses(self, config: ClusterConfig) -> list[Address]:
+        old_addresses = () if self._original is None else valid_addresses(self._original)
+        old_places = {address.place for address in old_addresses}
+        return [address for address in config.addresses if address.place not in old_places]
+
+    def _lacks_password(self, config: ClusterConfig) -> bool:
+        return self._is_editing and config.credentials.has_login and not config.credentials.password
 
     @property
     def _may_connect_anyway(self) -> bool:
@@ -173,12 +193,13 @@ class ConnectDialog(ModalDialog):
         if is_ready or not test.is_running:
             self._is_connecting = False
 
-        if self._only_saves:
-            self.accept_button.setText("Save")
-        elif self.has_logs:
+        if self.has_logs:
             self.accept_button.setText("Open")
         elif self._may_connect_anyway:
-            self.accept_button.setText("Connect now" if test.is_running else "Connect anyway")
+            verb = "Connect" if self._connects else "Save"
+            self.accept_button.setText(f"{verb} now" if test.is_running else f"{verb} anyway")
+        elif self._is_editing:
+            self.accept_button.setText("Testing…" if self._is_connecting else "Save")
         else:
             self.accept_button.setText("Connecting…" if self._is_connecting else "Connect")
 
@@ -191,9 +212,9 @@ class ConnectDialog(ModalDialog):
         """Save the cluster if it has a name, and close. If there is a mistake, show it and stay open."""
         saved_cluster = self._saved_cluster()
         config = self._config(saved_cluster)
-        if config is None:
+        if config is None or self._ask_for_approval(config, self.accept):
             return
-        if self._only_saves and not saved_cluster.name:
+        if self._is_editing and saved_cluster.id and not saved_cluster.name:
             self.form.show_error("name", "Enter a name for the saved cluster.")
             return
 
@@ -208,25 +229,50 @@ class ConnectDialog(ModalDialog):
         self.answer = Answer(config, saved_cluster.id if keeps_secrets else "")
         super().accept()
 
-    def _start_test(self) -> None:
-        """Test what is entered, without saving it."""
+    def _start_test(self, retry: Callable[[], None]) -> None:
+        """Test what is entered, without saving it. If the user must approve a host first, `retry` is called then."""
         config = self._config(self._saved_cluster())
         if config is None:
             return
 
-        credentials = config.credentials
-        if self._only_saves and credentials.username and not credentials.password:
-            message = "To test the connection, enter the password or a token. The saved one is not used here."
-            self.form.show_error("password", message)
-        else:
-            self.test.start(config)
+        if self._lacks_password(config):
+            self.form.show_error("password", "To test the connection, enter the password or a token.")
+        elif not self._ask_for_approval(config, retry):
+            self.test.start(config, self._new_addresses(config))
+
+    def _ask_for_approval(self, config: ClusterConfig, retry: Callable[[], None]) -> bool:
+        """Ask before a stored secret goes to a new host, and return whether that is needed. *Send* calls `retry`."""
+        login = self._stored_login
+        if login is None or not (hosts := login.unapproved_hosts(config)):
+            return False
+
+        secret = "password" if config.credentials.has_login else "token"
+        question = f"Send the stored {secret} to {', '.join(hosts)}?"
+        box = QMessageBox(QMessageBox.Icon.NoIcon, "Edit connection", question, parent=self)
+        box.setTextFormat(Qt.TextFormat.PlainText)
+        box.setInformativeText("So far, it was used only for other hosts, or with TLS settings that may be safer.")
+        send = box.addButton("Send", QMessageBox.ButtonRole.AcceptRole)
+        box.setDefaultButton(box.addButton(QMessageBox.StandardButton.Cancel))
+
+        def approve() -> None:
+            login.approved.append(unsaved_cluster(config))
+            retry()
+
+        send.clicked.connect(approve)
+        box.finished.connect(box.deleteLater)
+        box.open()
+        return True
 
     # Reading the form
 
     def _config(self, saved_cluster: SavedCluster) -> ClusterConfig | None:
         """Return the configuration that was entered; None if there is a mistake, which is then shown."""
+        credentials = self.form.credentials()
+        if self._stored_login is not None and not credentials.has_secret:
+            credentials = self._stored_login.credentials_for(saved_cluster)
+
         try:
-            return make_config(saved_cluster, self.form.credentials())
+            return make_config(saved_cluster, credentials)
         except TargetError as error:
             self.form.show_error(error.field, str(error))
             return None
@@ -236,7 +282,7 @@ class ConnectDialog(ModalDialog):
         original = self._original
         saved_id = ""
         # Connecting under another name creates a new saved cluster; editing the name does not.
-        if original is not None and (self._only_saves or original.name == name):
+        if original is not None and (self._is_editing or original.name == name):
             saved_id = original.id
         if name and not saved_id:
             saved_id = self._new_id(name)
@@ -290,6 +336,6 @@ class ConnectDialog(ModalDialog):
         self.form.choices.chosen.connect(self._show_page)
         self.form.changed.connect(self.test.clear)
         self.form.revealed.connect(self._reveal)
-        self.test.requested.connect(self._start_test)
+        self.test.requested.connect(lambda: self._start_test(self.test.requested.emit))
         self.test.changed.connect(self._on_test_change)
         self.test.ssh_requested.connect(self._use_ssh)

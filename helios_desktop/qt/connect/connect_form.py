@@ -15,14 +15,15 @@ from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QWidget
 
 from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, LOGS, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.config.cluster_config import with_tls
-from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.config.saved_clusters import SavedCluster, absolute_path
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
 from helios_desktop.core.sources.registry import file_source
-from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
+from helios_desktop.qt.connect.certificate_files import FileNote, describe_certificate, describe_key
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
+from helios_desktop.qt.connect.stored_login import StoredLogin
 from helios_desktop.qt.connect.targets import plain_text_warning, unencrypted_hosts
 from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
@@ -46,7 +47,7 @@ class ConnectForm(QWidget):
 
     Args:
         known: The saved cluster that fills the fields initially, if any.
-        only_saves: A saved cluster is edited, so its label is in view and its secrets can be left blank.
+        stored_login: Given if `known` is edited. Its label is then in view, and its secrets can be left blank.
 
     Attributes:
         rows: The rows by name, such as "address" or "password".
@@ -58,16 +59,17 @@ class ConnectForm(QWidget):
     revealed = Signal(QWidget)
     """This row should be scrolled into view."""
 
-    def __init__(self, known: SavedCluster | None, *, only_saves: bool) -> None:
+    def __init__(self, known: SavedCluster | None, stored_login: StoredLogin | None = None) -> None:
         super().__init__()
-        self._only_saves = only_saves
+        self._is_editing = stored_login is not None
+        self._has_stored_secret = stored_login is not None and stored_login.credentials.has_secret
         self.choice = GATEWAY
         self._user_choice = GATEWAY  # what the user has clicked or saved
         self._last_guess = GATEWAY  # what the address looks like
         self._asks_plain_text = False
         self._order: list[str] = []
 
-        offers_logs = not only_saves and file_source() is not None
+        offers_logs = not self._is_editing and file_source() is not None
         self.choices = ChoiceBar((*CHOICES, LOGS) if offers_logs else CHOICES)
         self.address = AddressField()
         self.jump_host = QLineEdit()
@@ -87,6 +89,7 @@ class ConnectForm(QWidget):
 
         self.name = QLineEdit()
         self.keep = QCheckBox("Remember password")
+        self.keep.setChecked(stored_login is None or stored_login.is_remembered)
         self.environment = Segments({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
         self.label = QLineEdit()
         self.colour = ColourButton()
@@ -183,13 +186,13 @@ class ConnectForm(QWidget):
         rows = ["address", *self.choice.rows]
         if self.choice.is_ssh and self.certificates.currentText() != _LOCAL_FILES:
             rows = [name for name in rows if name not in FILES]
-        if self._only_saves:
+        if self._is_editing:
             rows += _LABEL_ROWS
         return rows
 
     def _more_rows(self) -> list[str]:
         rows = list(self.choice.more_rows)
-        if not self._only_saves:
+        if not self._is_editing:
             rows += _LABEL_ROWS
         return rows
 
@@ -252,7 +255,7 @@ class ConnectForm(QWidget):
             order += self._more_rows()
 
         plain_hosts = self._plain_hosts()
-        has_secret = bool(self.password.text() or self._text("token"))
+        has_secret = self._has_stored_secret or bool(self.password.text() or self._text("token"))
         if self._asks_plain_text or (plain_hosts and has_secret):
             # Below the secret, so that its field does not move while it is typed.
             secret = "token" if self._text("token") else "password"
@@ -395,12 +398,12 @@ class ConnectForm(QWidget):
         for secret in (self.password, self.token):
             secret.setEchoMode(QLineEdit.EchoMode.Password)
 
-        if self._only_saves:
+        if self._has_stored_secret:
             for secret in (self.password, self.token):
-                secret.setPlaceholderText("Leave blank to keep the saved one")
+                secret.setPlaceholderText("Leave blank to keep the current one")
         else:
             self.token.setPlaceholderText("Used instead of a password")
-            self.name.setPlaceholderText("Enter a name to save this cluster")
+        self.name.setPlaceholderText("Enter a name to save this cluster")
         self.ca_file.setPlaceholderText("System certificates")
         self.server_name.setPlaceholderText("If it differs from the address")
         self.metrics_port.setPlaceholderText("Only for a non-standard port")
@@ -412,7 +415,6 @@ class ConnectForm(QWidget):
         self.certificates.setProperty("kind", "field")
         self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))
         self.environment.show_value("")
-        self.keep.setChecked(True)
 
         self.more.setCheckable(True)
         self._more_row.setLayout(hbox(self.more, None, margins=(LABEL_PX - PADDING - 4, 0, 0, 0)))

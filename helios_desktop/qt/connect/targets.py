@@ -23,7 +23,7 @@ from helios_desktop.core.sources.net.address import (
     short_name,
 )
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.sources.net.tls import Tls, TrustError
+from helios_desktop.core.sources.net.tls import TrustError
 
 Field = Literal["address", "jump_host", "files", "server_name", "metrics_port", "plain_text", "token"]
 
@@ -53,13 +53,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     except AddressError:
         message = "Invalid TLS server name: enter the host name in the server's certificate."
         raise TargetError("server_name", message) from None
-    tls = Tls(
-        ca_file=saved_cluster.ca_file,
-        cert_file=saved_cluster.cert_file,
-        key_file=saved_cluster.key_file,
-        server_name=tls_server_name,
-        skips_verify=saved_cluster.insecure_skip_tls_verify,
-    )
+    tls = replace(saved_cluster.tls, server_name=tls_server_name)
 
     try:
         addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
@@ -127,6 +121,14 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
         topics=config.topics,
         opaque_token_life_s=config.opaque_token_life_s,
     )
+
+
+def valid_addresses(saved_cluster: SavedCluster) -> tuple[Address, ...]:
+    """Return the addresses of a saved cluster; empty if they have a mistake."""
+    try:
+        return parse_addresses("\n".join(saved_cluster.addresses))
+    except AddressError:
+        return ()
 
 
 def unencrypted_hosts(addresses: Iterable[Address]) -> list[str]:

@@ -120,6 +120,7 @@ class Header(QFrame):
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
         self.sign_in = ToolButton("Sign in", kind="filled")
+        self.edit = ToolButton("Edit connection…", kind="filled")
         self._demo_buttons: tuple[ToolButton, ...] = ()
 
         self._build()
@@ -386,6 +387,7 @@ class Header(QFrame):
         self.why.setVisible((health.level in _BAD_LEVELS or is_unexplained) and view.viewpoint.page != "why")
         self.reconnect.setVisible(is_lost and not needs_login)
         self.sign_in.setVisible(needs_login)
+        self.edit.setVisible(is_lost and has_failed and view.demo is None)
         for button in self._demo_buttons:
             button.setVisible(view.demo is not None and view.is_present)
 
@@ -408,7 +410,7 @@ class Header(QFrame):
         self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
 
         headline_row = QWidget()
-        actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
+        actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in, self.edit)
         self._headline_layout = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
         headline_row.setLayout(self._headline_layout)
 

@@ -46,7 +46,7 @@ class Banner(QFrame):
     """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
     It is hidden if there is nothing to report, or if the header already shows the problem. The text does not change
-    from one connection attempt to the next. The owner connects the buttons `reconnect`, `sign_in` and `save_as_new`.
+    from one connection attempt to the next. The owner connects `reconnect`, `sign_in`, `edit` and `save_as_new`.
     """
 
     gateways_changed = Signal(str, str)
@@ -76,6 +76,7 @@ class Banner(QFrame):
         self.countdown = QLabel()
         self.reconnect = ToolButton("Reconnect now", kind="filled")
         self.sign_in = ToolButton("Sign in", kind="filled")
+        self.edit = ToolButton("Edit connection…", kind="filled")
         self.go_to = ToolButton("Show", kind="filled")
         self.addresses = QLineEdit()
         self.add = ToolButton("Add", kind="filled")
@@ -87,6 +88,7 @@ class Banner(QFrame):
         self._buttons = (
             self.reconnect,
             self.sign_in,
+            self.edit,
             self.go_to,
             self.add,
             self.drop,
@@ -241,6 +243,8 @@ class Banner(QFrame):
             buttons.append(self.reconnect)
         if needs_login or connection.phase is Phase.REJECTED:
             buttons.append(self.sign_in)
+        if self._view.demo is None:
+            buttons.append(self.edit)
 
         countdown = problem.countdown(self._view.end_ns)
         self._show(problem.level, problem.summary, problem.next_step, *buttons, countdown=countdown)

@@ -399,6 +399,7 @@ class MainWindow(QMainWindow):
         for row in (self._header, self._banner):
             row.reconnect.clicked.connect(self._connect_controller.reconnect)
             row.sign_in.clicked.connect(self._connect_controller.sign_in_again)
+            row.edit.clicked.connect(self._connect_controller.edit_shown)
         self._banner.save_as_new.clicked.connect(self._connect_controller.save_as_new)
         self._banner.gateways_changed.connect(self._connect_controller.change_gateways)
 

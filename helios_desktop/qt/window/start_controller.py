@@ -9,9 +9,11 @@ from pathlib import Path
 from msgspec.structs import replace
 from PySide6.QtCore import QSettings
 
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, Trash
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.monitor.fleet import find_saved
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.threads import in_thread
@@ -55,6 +57,8 @@ class StartController:
         self._show_error = show_error
         self._list_saved_clusters = list_saved_clusters
         self._trash = Trash(host.saved_clusters, host.secrets)
+        self._closed_configs: dict[str, ClusterConfig] = {}
+        """How the removed clusters that were open had been connected, by saved ID."""
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self._view = view
         self.page = StartPage(view, settings, tasks, host.journals)
@@ -74,8 +78,8 @@ class StartController:
         page.all_requested.connect(connect_controller.open_all)
         page.edit_requested.connect(connect_controller.edit)
         page.duplicate_requested.connect(lambda saved_cluster: self._change(partial(self._duplicate, saved_cluster)))
-        page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._trash.remove, saved_cluster)))
-        page.undo.clicked.connect(lambda: self._change(self._trash.undo))
+        page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._remove, saved_cluster)))
+        page.undo.clicked.connect(lambda: self._change(self._undo_removal))
         page.recording_requested.connect(playback_controller.open)
         page.file_requested.connect(playback_controller.open)
         page.example.clicked.connect(self._show_example)
@@ -127,6 +131,18 @@ class StartController:
             self.page.offer_undo(self._trash.last)
 
         self._tasks.start(run())
+
+    async def _remove(self, saved_cluster: SavedCluster) -> None:
+        await self._trash.remove(saved_cluster)
+        if (cluster := find_saved(self._host.opened, saved_cluster.id)) is not None:
+            self._closed_configs[saved_cluster.id] = cluster.config
+            await self._host.close(cluster)
+
+    async def _undo_removal(self) -> None:
+        saved_cluster = self._trash.last
+        await self._trash.undo()
+        if saved_cluster is not None and saved_cluster.id in self._closed_configs:
+            await self._host.connect(self._closed_configs.pop(saved_cluster.id))
 
     async def _duplicate(self, saved_cluster: SavedCluster) -> None:
         saved_clusters = self._host.saved_clusters

@@ -12,11 +12,13 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import CheckStep
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.etcd.choices import SSH
 from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.stored_login import StoredLogin
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeHost
 from tests.support.go_gateway.gateway import FakeGoGateway
@@ -38,7 +40,7 @@ class DialogDriver:
             self.window,
             self.tasks,
             known=known,
-            only_saves=known is not None,
+            stored_login=None if known is None else StoredLogin(Credentials(), [known]),
             run_check=run_check or self._run,
         )
         self.form, self.test = self.dialog.form, self.dialog.test
@@ -105,14 +107,30 @@ async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_rep
     assert len(driver.host.saved_clusters.list()) == 1
 
 
-async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(driver: DialogDriver) -> None:
-    driver.fill("localhost:1 localhost:2")
+async def test_connect_tests_first_and_names_each_new_address_that_fails(driver: DialogDriver) -> None:
+    driver.fill("localhost:1 localhost:2 localhost:3")
     driver.dialog.accept()
     driver.answer(0)
     assert driver.dialog.isVisible() is True
     assert driver.dialog.accept_button.text() == "Connect now"
     driver.answer(1, CheckStep.ADDRESS, Failure(Cause.REFUSED))
+    driver.answer(2, CheckStep.LOGIN, Failure(Cause.NOT_HELIOS))
+    await driver.end()
+    assert "localhost:2" in driver.test.verdict.detail.text()
+    assert "localhost:3" in driver.test.verdict.detail.text()
+    assert driver.dialog.accept_button.text() == "Connect anyway"
+    user.click(driver.dialog.accept_button)
     assert driver.dialog.answer is not None
+
+
+async def test_an_old_address_that_is_down_does_not_keep_the_dialog_open(qapp: QApplication, host: FakeHost) -> None:
+    driver = DialogDriver(host, known=SavedCluster(id="p1", name="prod", addresses=("localhost:1",)))
+    driver.fill("localhost:1 localhost:2")
+    user.click(driver.dialog.accept_button)
+    driver.answer(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
+    driver.answer(1)
+    assert driver.dialog.answer is not None
+    await driver.close()
 
 
 async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(driver: DialogDriver) -> None:

@@ -14,8 +14,10 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.etcd.choices import ETCD, SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.stored_login import StoredLogin
 from helios_desktop.qt.connect.targets import make_config
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeHost
@@ -140,7 +142,9 @@ def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
     host.saved_clusters.save(known)
     window = QWidget()
     qtbot.addWidget(window)
-    dialog = ConnectDialog(host.saved_clusters, window, Tasks(), known=known, only_saves=True)
+    dialog = ConnectDialog(
+        host.saved_clusters, window, Tasks(), known=known, stored_login=StoredLogin(Credentials(), [known])
+    )
     dialog.show()
     dialog.form.name.clear()
     dialog.accept()

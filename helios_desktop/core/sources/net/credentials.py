@@ -55,6 +55,11 @@ class Credentials:
         return bool(self.username)
 
     @property
+    def has_secret(self) -> bool:
+        """Return whether there is a password or a token."""
+        return bool(self.password or self.token)
+
+    @property
     def is_anonymous(self) -> bool:
         """Return whether there is no secret to send. The server may need none."""
         return not (self.username or self.token)
