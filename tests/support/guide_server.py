@@ -3,6 +3,7 @@
 import asyncio
 import json
 import secrets
+import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any, Final
@@ -52,6 +53,7 @@ class GuideServer:
     expires_s:     the `exp` of the tokens that it issues, in seconds since the epoch; None for opaque tokens
     sockets:       the open ones, by their token
     subscriptions: the `data` of each `subscribe`, with the token of its socket
+    login:         the username and the password that it accepts
     has_login:     False for a server without any authentication
     is_running:    False between `stop` and the next start
     """
@@ -63,6 +65,7 @@ class GuideServer:
         self.tokens: list[str] = []
         self.sockets: dict[str, web.WebSocketResponse] = {}
         self.subscriptions: list[tuple[str, dict[str, bool]]] = []
+        self.login = {"username": USERNAME, "password": PASSWORD}
         self.has_login = True
         self.is_running = True
 
@@ -92,7 +95,7 @@ class GuideServer:
         """Handle `POST /api/auth/login`."""
         if not self.has_login:
             raise web.HTTPNotFound
-        if await request.json() != {"username": USERNAME, "password": PASSWORD}:
+        if await request.json() != self.login:
             raise web.HTTPUnauthorized
         token = secrets.token_hex(32)
         self.tokens.append(token if self.expires_s is None else jwt.encode({"exp": self.expires_s}, token))
@@ -124,12 +127,14 @@ class GuideServer:
 
 
 @asynccontextmanager
-async def guide_server(*proxies: Middleware) -> AsyncIterator[GuideServer]:
+async def guide_server(*proxies: Middleware, tls: ssl.SSLContext | None = None) -> AsyncIterator[GuideServer]:
     """Serve on a free port of this machine. `proxies` see each request first."""
     guide = GuideServer()
     app = web.Application(middlewares=proxies)
     app.add_routes([web.post("/api/auth/login", guide.log_in), web.get("/ws/cluster", guide.stream)])
-    async with TestServer(app) as server:
+    server = TestServer(app)
+    await server.start_server(ssl=tls)
+    async with server:
         guide.url = str(server.make_url(""))
         statuses = asyncio.create_task(guide.repeat_status())
         try:

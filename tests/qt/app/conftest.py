@@ -1,19 +1,23 @@
 """The real program with its window, on folders of its own."""
 
 from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.app.programs import program_in
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_system.tasks import Tasks
+from tests.qt.app.programs import Start, program_in
 
 
 @pytest.fixture
@@ -32,3 +36,36 @@ async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_pa
     made.window.show()
     yield made
     await made.shut_down()
+
+
+@pytest.fixture
+def keyring() -> Secrets | None:
+    """Give no keyring. A test module can replace this with secrets that outlast the program."""
+    return None
+
+
+@pytest.fixture
+def last(tmp_path: Path) -> SessionFile:
+    return SessionFile(tmp_path / "last_open.json")
+
+
+@pytest.fixture
+def start(qapp: QApplication, settings: QSettings, last: SessionFile, keyring: Secrets | None, tmp_path: Path) -> Start:
+    """Return the way to run the program, which restores its last session."""
+
+    @asynccontextmanager
+    async def run() -> AsyncIterator[MainWindow]:
+        program = program_in(tmp_path, keyring)
+        tasks = Tasks()
+        session = SessionRestore(program, last)
+        host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+        host.window.show()
+        tasks.start(session.run(host.window.show_error, restores=True))
+        try:
+            yield host.window
+        finally:
+            await tasks.close()
+            await host.shut_down()
+            await program.fleet.end()
+
+    return run

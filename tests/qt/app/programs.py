@@ -1,5 +1,7 @@
 """The real program on the folder of a test, without a keyring."""
 
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 
 from helios_desktop.core.config.saved_clusters import SavedClusters
@@ -12,6 +14,8 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.user import click, opened
 from tests.support.waiting import until
+
+Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
 
 
 def program_in(folder: Path, secrets: Secrets | None = None) -> Program:

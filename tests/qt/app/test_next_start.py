@@ -1,57 +1,21 @@
 """The next start shows the user's cluster, asks for its password there, and keeps its subscriptions."""
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile, SessionRestore
-from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
-from helios_system.tasks import Tasks
-from tests.qt.app.programs import program_in
+from tests.qt.app.programs import Start
 from tests.support.guide_server import PASSWORD, USERNAME, guide_server
 from tests.support.qt.user import click, fill, press
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
-Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
-
-
-@pytest.fixture
-def last(tmp_path: Path) -> SessionFile:
-    return SessionFile(tmp_path / "last_open.json")
-
-
-@pytest.fixture
-def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: Path) -> Start:
-    """Return the way to run the program, which has no keyring."""
-
-    @asynccontextmanager
-    async def run() -> AsyncIterator[MainWindow]:
-        program = program_in(tmp_path)
-        tasks = Tasks()
-        session = SessionRestore(program, last)
-        host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
-        host.window.show()
-        tasks.start(session.run(host.window.show_error, restores=True))
-        try:
-            yield host.window
-        finally:
-            await tasks.close()
-            await host.shut_down()
-            await program.fleet.end()
-
-    return run
 
 
 async def sign_in(window: MainWindow, name: str) -> None:

@@ -1,0 +1,393 @@
+"""A change of the connection reaches the server, the window and the keyring at once, and survives a restart."""
+
+import ssl
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+import trustme
+from msgspec.structs import replace
+from PySide6.QtWidgets import QApplication, QMessageBox
+
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.connect_form import ConnectForm
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.app.programs import Start, export
+from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
+from tests.support.qt.user import answer, choose, choose_in, click, fill, opened, press, scroll_and_click
+from tests.support.trust import pem_file, server_tls
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+async def keyring() -> Secrets:
+    secrets = Secrets(lambda: None)
+    await secrets.set("prod", "password", PASSWORD)
+    return secrets
+
+
+@dataclass
+class Site:
+    """A gateway that requires a client certificate, and a saved cluster that works with it."""
+
+    server: GuideServer
+    cluster: SavedCluster
+
+
+@pytest.fixture
+async def site(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Site]:
+    authority = trustme.CA()
+    client = authority.issue_cert("client")
+    tls = server_tls(authority)
+    authority.configure_trust(tls)
+    tls.verify_mode = ssl.CERT_REQUIRED
+
+    ca_file = Path(pem_file(authority.cert_pem))
+    for variable in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(variable, str(ca_file.parent))
+
+    async with guide_server(tls=tls) as server:
+        cluster = SavedCluster(
+            id="prod",
+            name="prod",
+            addresses=(server.url,),
+            username=USERNAME,
+            ca_file=f"~/{ca_file.name}",
+            cert_file=pem_file(client.private_key_and_cert_chain_pem),
+        )
+        yield Site(server, cluster)
+
+
+def leave_open(cluster: SavedCluster, last: SessionFile) -> None:
+    if cluster.id:
+        SavedClusters(last.path.parent).save(cluster)
+    last.write(LastSession((LastCluster(cluster),)))
+
+
+def monitor_of(window: MainWindow) -> Monitor:
+    assert window.view.live is not None
+    return window.view.live
+
+
+def shows_leader(window: MainWindow) -> bool:
+    return "is leader" in " ".join(window.panels.header.headline)
+
+
+async def edit(window: MainWindow) -> ConnectDialog:
+    await until(lambda: window.view.live)
+    choose(window, "Cluster", "Edit connection")
+    dialog = await opened(window, ConnectDialog)
+    if not dialog.form.more.isChecked():
+        scroll_and_click(dialog.form.more)
+    return dialog
+
+
+def enter(form: ConnectForm, **texts: str) -> None:
+    for row, text in texts.items():
+        scroll_and_click(form.rows[row].field)
+        fill(form.rows[row].field, text)
+
+
+async def accept(window: MainWindow, dialog: ConnectDialog, *, approves: bool = False) -> None:
+    click(dialog.accept_button)
+    if approves:
+        answer(dialog, "Send")
+    await until(window.start_page.connect_.isEnabled)  # the command has ended
+
+
+@dataclass
+class Change:
+    """The change of one field. Unless it `keeps_socket`, the gateway cannot be reached before.
+
+    Attributes:
+        act: What the user does.
+        before: How the saved cluster differs from the one that works.
+        is_applied: Checks the window.
+        secrets: The password and the token in the keyring afterwards.
+        has_server: False for the fields of etcd, which are followed only as far as the running monitor.
+    """
+
+    act: Callable[[ConnectForm], object]
+    before: dict[str, object] = field(default_factory=dict)
+    is_applied: Callable[[MainWindow], object] = shows_leader
+    secrets: tuple[str | None, str | None] = (PASSWORD, None)
+    needs_approval: bool = False
+    keeps_socket: bool = False
+    has_server: bool = True
+
+
+def new_password(site: Site) -> Change:
+    site.server.login["password"] = "new"
+    return Change(lambda form: enter(form, password="new"), secrets=("new", None))
+
+
+def new_token(site: Site) -> Change:
+    site.server.login = {}
+    site.server.tokens.append("new")
+    return Change(lambda form: enter(form, token="new"), secrets=(None, "new"))
+
+
+def new_key(site: Site) -> Change:
+    """A key can only be replaced together with its certificate."""
+    other = pem_file(trustme.CA().issue_cert("other").private_key_and_cert_chain_pem)
+    path = site.cluster.cert_file
+    return Change(lambda form: enter(form, cert_file=path, key_file=path), {"cert_file": other, "key_file": other})
+
+
+def find_certificates(form: ConnectForm) -> None:
+    form.certificates.setFocus()
+    press(form, "Up")
+
+
+CHANGES: dict[str, Callable[[Site], Change]] = {
+    "address": lambda site: Change(
+        lambda form: enter(form, address=site.server.url), {"addresses": ("https://127.0.0.1:1",)}
+    ),
+    "username": lambda _site: Change(lambda form: enter(form, username=USERNAME), {"username": "other"}),
+    "password": new_password,
+    "token": new_token,
+    "ca_file": lambda site: Change(
+        lambda form: enter(form, ca_file=site.cluster.ca_file), {"ca_file": ""}, needs_approval=True
+    ),
+    "cert_file": lambda site: Change(lambda form: enter(form, cert_file=site.cluster.cert_file), {"cert_file": ""}),
+    "key_file": new_key,
+    "server_name": lambda _site: Change(
+        lambda form: enter(form, server_name=""), {"tls_server_name": "other"}, needs_approval=True
+    ),
+    "skips_verify": lambda _site: Change(
+        lambda form: scroll_and_click(form.skips_verify), {"ca_file": ""}, needs_approval=True
+    ),
+    "plain_text": lambda _site: Change(
+        lambda form: scroll_and_click(form.plain_text),
+        {"addresses": ("etcd://127.0.0.1:1",), "allows_plain_text": True},
+        lambda window: not monitor_of(window).config.allows_plain_text,
+        has_server=False,
+    ),
+    "metrics_port": lambda _site: Change(
+        lambda form: enter(form, metrics_port="2"),
+        {"addresses": ("etcd://127.0.0.1:1",)},
+        lambda window: monitor_of(window).config.metrics_port == 2,
+        has_server=False,
+    ),
+    "jump_host": lambda _site: Change(
+        lambda form: enter(form, jump_host="127.0.0.1:2"),
+        {"addresses": ("ssh://127.0.0.1:1",)},
+        lambda window: monitor_of(window).config.jump_hosts,
+        has_server=False,
+    ),
+    "certificates": lambda _site: Change(
+        find_certificates,
+        {"addresses": ("ssh://127.0.0.1:1",)},
+        lambda window: not monitor_of(window).config.tls.is_requested,
+        needs_approval=True,
+        has_server=False,
+    ),
+    "name": lambda _site: Change(
+        lambda form: enter(form, name="orders"),
+        is_applied=lambda window: "orders" in window.panels.header.cluster.text(),
+        keeps_socket=True,
+    ),
+    "environment": lambda _site: Change(
+        lambda form: scroll_and_click(form.environment.buttons["PROD"]),
+        is_applied=lambda window: window.panels.header.badge.text() == "PROD",
+        keeps_socket=True,
+    ),
+    "label": lambda _site: Change(
+        lambda form: enter(form, label="EU"),
+        is_applied=lambda window: window.panels.header.badge.text() == "EU",
+        keeps_socket=True,
+    ),
+    "colour": lambda _site: Change(
+        lambda form: choose_in(form.colour.menu(), "Grey"),
+        is_applied=lambda window: monitor_of(window).config.colour,
+        keeps_socket=True,
+    ),
+}
+
+
+def test_each_field_has_a_check(qapp: QApplication) -> None:
+    form = ConnectForm(None)
+    assert CHANGES.keys() == {*form.rows, "colour"}
+
+
+@pytest.mark.parametrize("name", CHANGES)
+async def test_each_field_applies_at_once_and_after_a_restart(
+    start: Start, last: SessionFile, keyring: Secrets, site: Site, name: str
+) -> None:
+    change = CHANGES[name](site)
+    sockets = site.server.sockets
+    leave_open(replace(site.cluster, **change.before), last)
+
+    async with start() as window:
+        await until(lambda: sockets if change.keeps_socket else window.panels.header.edit.isVisible())
+        old_sockets = dict(sockets)
+        history = monitor_of(window).recording_path
+        assert not change.is_applied(window)
+
+        dialog = await edit(window)
+        change.act(dialog.form)
+        await accept(window, dialog, approves=change.needs_approval)
+        await until(lambda: change.is_applied(window) and bool(sockets) == change.has_server)
+        assert monitor_of(window).recording_path == history
+        if change.keeps_socket:
+            assert sockets == old_sockets
+
+    assert (await keyring.get("prod", "password"), await keyring.get("prod", "token")) == change.secrets
+    await until(lambda: not sockets)
+    async with start() as window:
+        await until(lambda: window.view.live and change.is_applied(window) and bool(sockets) == change.has_server)
+        assert monitor_of(window).recording_path == history
+
+
+async def test_remember_password_changes_only_the_keyring(
+    start: Start, last: SessionFile, keyring: Secrets, site: Site
+) -> None:
+    leave_open(site.cluster, last)
+    async with start() as window:
+        for password in (None, PASSWORD):
+            dialog = await edit(window)
+            monitor = monitor_of(window)
+            scroll_and_click(dialog.form.keep)
+            await accept(window, dialog)
+            assert await keyring.get("prod", "password") == password
+            assert monitor_of(window) is monitor
+
+
+async def test_new_host_gets_the_stored_password_only_after_approval(
+    start: Start, last: SessionFile, site: Site
+) -> None:
+    leave_open(replace(site.cluster, addresses=("https://localhost:1",)), last)
+    async with start() as window:
+        await until(window.panels.header.edit.isVisible)
+        click(window.panels.header.edit)
+        dialog = await opened(window, ConnectDialog)
+        enter(dialog.form, address=site.server.url)
+        for button in (dialog.test.button, dialog.accept_button):
+            click(button)
+            box = await opened(dialog, QMessageBox)
+            assert box.text() == "Send the stored password to 127.0.0.1?"
+            answer(dialog, "Cancel")
+            assert dialog.test.check is None
+
+        await accept(window, dialog, approves=True)
+        await until(lambda: shows_leader(window))
+
+
+@pytest.mark.parametrize("name", ["", "orders"])
+async def test_unsaved_cluster_keeps_its_history_at_another_address(start: Start, last: SessionFile, name: str) -> None:
+    leave_open(SavedCluster(id="", name="", addresses=("http://127.0.0.1:1",)), last)
+    async with guide_server() as server:
+        server.has_login = False
+        async with start() as window:
+            dialog = await edit(window)
+            history = monitor_of(window).recording_path
+            enter(dialog.form, address=server.url, name=name)
+            await accept(window, dialog)
+            await until(lambda: shows_leader(window))
+
+        async with start() as window:
+            await until(lambda: shows_leader(window))
+            assert monitor_of(window).recording_path == history
+
+
+async def test_removal_closes_the_cluster_and_undo_opens_it(start: Start, last: SessionFile, site: Site) -> None:
+    leave_open(site.cluster, last)
+    async with start() as window:
+        await until(lambda: shows_leader(window))
+        history = monitor_of(window).recording_path
+        page = window.start_page
+        choose(window, "Cluster", "Manage saved clusters")
+        choose_in(page.menu(page.saved_clusters[0]), "Remove")
+        await until(lambda: page.undo.isVisible() and not site.server.sockets)
+        assert window.panels.banner.text == "prod was closed, and is no longer monitored."
+
+        click(page.undo)
+        await until(lambda: site.server.sockets)
+        assert monitor_of(window).recording_path == history
+
+
+def form_cluster(servers: Sequence[GuideServer], term: int) -> None:
+    """Make these servers the members, with the last one as their leader."""
+    nodes = [server.status["node_id"] for server in servers]
+    for node, server in zip(nodes, servers, strict=True):
+        peers = [other for other in nodes if other != node]
+        server.status.update(state="Follower", leader=nodes[-1], term=term, peers=peers)
+    servers[-1].status["state"] = "Leader"
+
+
+async def until_healthy(window: MainWindow, servers: Sequence[GuideServer]) -> None:
+    nodes = {server.status["node_id"] for server in servers}
+    await until(lambda: all(len(server.sockets) == 1 for server in servers))
+    await until(lambda: window.view.health.level is Health.HEALTHY and window.view.state.members.keys() == nodes)
+
+
+@pytest.fixture
+async def servers() -> AsyncIterator[list[GuideServer]]:
+    """Give six gateways, of which the first three form a cluster."""
+    async with AsyncExitStack() as stack:
+        gateways = [await stack.enter_async_context(guide_server()) for _ in range(6)]
+        for number, gateway in enumerate(gateways, start=1):
+            gateway.status["node_id"] = f"node{number}"
+        form_cluster(gateways[:3], term=5)
+        yield gateways
+
+
+async def test_user_corrects_a_typo_changes_the_password_and_replaces_each_node(
+    start: Start, servers: list[GuideServer], tmp_path: Path
+) -> None:
+    members = servers[:3]
+    first, second, third = (server.url for server in members)
+    async with start() as window:
+        click(window.start_page.connect_)
+        dialog = await opened(window, ConnectDialog)
+        enter(dialog.form, address=f"{first} {second} 127.0.0.1:1", username=USERNAME, password=PASSWORD, name="shop")
+        click(dialog.accept_button)
+        await until(lambda: dialog.accept_button.text() == "Connect anyway")
+        assert "At 127.0.0.1:1." in dialog.test.verdict.detail.text()
+        enter(dialog.form, address=f"{first} {second} {third}")
+        await accept(window, dialog)
+        await until_healthy(window, members)
+
+        for server in servers:
+            server.login["password"] = "changed-secret"
+        dialog = await edit(window)
+        enter(dialog.form, password="changed-secret")
+        await accept(window, dialog)
+        await until_healthy(window, members)
+
+        banner = window.panels.banner
+        for term, new_server in enumerate(servers[3:], start=6):
+            members.append(new_server)
+            form_cluster(members, term)
+            await until(banner.add.isVisible)
+            fill(banner.addresses, new_server.url)
+            click(banner.add)
+            await until_healthy(window, members)
+
+            old_server = members.pop(0)
+            form_cluster(members, term)
+            await until(banner.drop.isVisible)
+            click(banner.drop)
+            await until(window.start_page.connect_.isEnabled)
+            await until_healthy(window, members)
+            assert not old_server.sockets
+
+    await until(lambda: not any(server.sockets for server in servers))
+    async with start() as window:
+        await until_healthy(window, members)
+        assert window.panels.banner.text == ""
+        rows = await export(window, Format.CSV, tmp_path / "rows.csv")
+
+    assert all(server.status["node_id"] in rows for server in servers)
+    assert "changed-secret" not in rows
+    assert len(list(tmp_path.glob("journals/*.journal"))) == 1  # noqa: ASYNC240 - a small folder
