@@ -88,11 +88,11 @@ class Banner(QFrame):
         self._buttons = (
             self.reconnect,
             self.sign_in,
-            self.edit,
             self.go_to,
             self.add,
             self.drop,
             self.save_as_new,
+            self.edit,
             self.copy,
             self.open_file,
             self.dismiss,
@@ -260,7 +260,7 @@ class Banner(QFrame):
         if doubt is None or doubt in self._dismissed_doubts:
             return False
         step = "It is recorded in the same history."
-        self._show(Health.DEGRADED, as_sentence(summary(doubt)), step, self.save_as_new, self.dismiss)
+        self._show(Health.DEGRADED, as_sentence(summary(doubt)), step, self.save_as_new, self.edit, self.dismiss)
         return True
 
     def _offer_to_drop(self, monitor: Monitor) -> bool:
@@ -275,7 +275,7 @@ class Banner(QFrame):
                 self._offered_gateway = observer.name
                 cause = f"{state.last_known_node(observer)} is no longer in the cluster."
                 step = f"Helios Desktop still connects to {observer.name}."
-                self._show(Health.UNKNOWN, cause, step, self.drop, self.dismiss)
+                self._show(Health.UNKNOWN, cause, step, self.drop, self.edit, self.dismiss)
                 return True
         return False
 
@@ -297,7 +297,7 @@ class Banner(QFrame):
         watched_nodes = [node for node in state.last_known_members if node not in guesses]
         cause = f"You see only {names_text(watched_nodes)}." if watched_nodes else "You see none of the members."
         buttons = (self.add, self.dismiss) if can_dismiss else (self.add,)
-        self._show(Health.UNKNOWN, cause, step, *buttons)
+        self._show(Health.UNKNOWN, cause, step, self.edit, *buttons)
         return True
 
     # Widgets

@@ -44,7 +44,7 @@ def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: Fa
     cluster.run(2)
     banner = banner_of(qtbot, cluster.fake)
     assert banner.text.startswith("10.20.0.11:8443 (node-1): Connection timed out.")
-    assert offered(banner) == ["Reconnect now", "Copy details"]
+    assert offered(banner) == ["Reconnect now", "Edit connection…", "Copy details"]
     cluster.open("node-1")
     cluster.run(6)
     banner.refresh()
@@ -163,7 +163,7 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     banner = banner_of(qtbot, follower())
     assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
     assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
-    assert offered(banner) == ["Add", "Dismiss"]
+    assert offered(banner) == ["Add", "Edit connection…", "Dismiss"]
     assert banner.addresses.cursorPosition() == 0, "a long list is shown from its beginning"
     with qtbot.waitSignal(banner.gateways_changed) as added:
         click(banner.add)
@@ -193,7 +193,7 @@ def test_only_what_can_help_is_offered(
     qtbot: QtBot, cluster: FakeGoCluster, phase: Phase, cause: Cause, buttons: list[str]
 ) -> None:
     cluster.fake.phase(GATEWAYS["node-1"], phase, cause)
-    assert offered(banner_of(qtbot, cluster.fake)) == [*buttons, "Copy details"]
+    assert offered(banner_of(qtbot, cluster.fake)) == [*buttons, "Edit connection…", "Copy details"]
 
 
 def test_saved_file_can_be_opened_and_has_no_details(qtbot: QtBot, live: FakeCluster) -> None:
@@ -234,7 +234,7 @@ def test_dismissed_offer_returns_for_a_new_member_and_when_no_member_is_watched(
         fake.frame("node1:8080", "peer_change", {"event_type": "removed", "peer_id": node})
     banner.refresh()
     assert banner.text == "You see none of the members. Add the gateways of node3 and node4:"
-    assert offered(banner) == ["Add"]
+    assert offered(banner) == ["Add", "Edit connection…"]
 
 
 def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> None:
@@ -249,7 +249,7 @@ def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> N
         fake.wait(5)
     banner = banner_of(qtbot, fake)
     assert banner.text == "node3 is no longer in the cluster. Helios Desktop still connects to node3:8080."
-    assert offered(banner) == ["Drop its address", "Dismiss"]
+    assert offered(banner) == ["Drop its address", "Edit connection…", "Dismiss"]
 
 
 def test_notice_about_another_cluster_is_dismissed_until_the_members_change_again(
@@ -264,6 +264,6 @@ def test_notice_about_another_cluster_is_dismissed_until_the_members_change_agai
         fake.frame("gateway", "status", EXAMPLES["status"] | members)
         banner.refresh()
         assert banner.text.startswith(f"This may be another cluster: it has {name}1")
-        assert offered(banner) == ["Save as a new cluster…", "Dismiss"]
+        assert offered(banner) == ["Save as a new cluster…", "Edit connection…", "Dismiss"]
         click(banner.dismiss)
         assert "another cluster" not in banner.text
