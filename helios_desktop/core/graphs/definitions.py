@@ -276,8 +276,12 @@ def _stats_in(statistic: str) -> Sequence[str]:
     return ("p50", "p99") if statistic == _P50_AND_P99 else (statistic,)
 
 
-def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[str, list[str]]:
-    """Return what the user can choose for `latency_graph`, given the keys of all known series.
+def latency_choices(keys: Collection[SeriesKey], visible_count: Callable[[SeriesKey], int]) -> dict[str, list[str]]:
+    """Return what the user can choose for `latency_graph`.
+
+    Args:
+        keys: The keys of all known series.
+        visible_count: Returns how many samples of a series are in view.
 
     Returns:
         The statistics by kind of RPC, such as `{"append_entries": ["p99", "p50"]}`. The first kind and the first
@@ -288,9 +292,12 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
         if key.kind in ("peer", "rpc"):
             stats.setdefault(_rpc_of(key), set()).add(key.stat)
 
-    # The mix of all RPCs is the default, unless a gateway sends values per kind.
+    def sample_count(rpc: str) -> int:
+        return sum(visible_count(key) for key in keys if key.kind == "peer" and key.stat == "p99" and key.rpc == rpc)
+
+    # A report has either AppendEntries or the mix of all RPCs. The default is the one that fills more of the view.
     rpcs = sorted(stats)
-    if ALL_RPCS in rpcs and not _has_latency_per_kind(state):
+    if ALL_RPCS in rpcs and ("" not in rpcs or sample_count(ALL_RPCS) > sample_count("")):
         rpcs.remove(ALL_RPCS)
         rpcs.insert(0, ALL_RPCS)
 
@@ -302,12 +309,6 @@ def latency_choices(keys: Collection[SeriesKey], state: ClusterState) -> dict[st
         sent_stats = (stat for stat in RANGE_STATS if SeriesKey("rpc_range", rpc, stat) in keys)
         choices.setdefault(rpc, [default, *sent_stats])
     return choices
-
-
-def _has_latency_per_kind(state: ClusterState) -> bool:
-    reports = filter(None, (observer.report.latency for observer in state.observers.values()))
-    peer_tables = (report.value.peers or {} for report in reports)
-    return any(peer.append_entries for peers in peer_tables for peer in peers.values())
 
 
 def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> GraphDefinition:

@@ -432,7 +432,7 @@ class GraphCanvas(QWidget):
         choose_metrics(source.series, source.state, self.selection.chosen_metrics)
         periods = self._loader.request(view, source, self.scale)
         keys = series_keys(periods)
-        self.selection.update_source(keys, view.latest, source.config.saved_id or source.config.name)
+        self.selection.update_source(periods, self.scale, view.latest, source.config.saved_id or source.config.name)
 
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)

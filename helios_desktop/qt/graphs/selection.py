@@ -1,6 +1,6 @@
 """Which graphs a source has, and which of them the user selected."""
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Annotated, Final
 
@@ -24,8 +24,11 @@ from helios_desktop.core.graphs.definitions import (
     measured_graphs,
     metric_graphs,
 )
-from helios_desktop.core.graphs.graph import GraphRow, VisibleData
-from helios_desktop.core.graphs.periods import series_keys
+from helios_desktop.core.graphs.graph import GraphRow, VisibleData, samples_of
+from helios_desktop.core.graphs.periods import GraphPeriod, series_keys
+from helios_desktop.core.graphs.samples import part_of
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_protocol.timestamps import NS
 
 MAX_THRESHOLD: Final = 1e12
 _SETTING: Final = "graphs"
@@ -181,16 +184,24 @@ class GraphSelection:
         self._choice = msgspec.structs.replace(self._choice, **changes)
         self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
 
-    def update_source(self, keys: Collection[SeriesKey], state: ClusterState, cluster: str) -> None:
+    def update_source(
+        self, periods: Sequence[GraphPeriod], scale: TimeScale, state: ClusterState, cluster: str
+    ) -> None:
         """Update `graphs` and the latency choices for a source.
 
         Args:
-            keys: The keys of its series.
+            periods: Its samples.
+            scale: The visible time range.
             state: Its latest state.
             cluster: The name under which its thresholds are stored.
         """
+
+        def visible_count(key: SeriesKey) -> int:
+            return len(part_of(samples_of(periods, key), scale.since_ns / NS, scale.until_ns / NS).values)
+
+        keys = series_keys(periods)
         self._cluster = cluster
-        self.latencies = latency_choices(keys, state)
+        self.latencies = latency_choices(keys, visible_count)
         first_rpc = next(iter(self.latencies), "")
         self.rpc = self._choice.rpc if self._choice.rpc in self.latencies else first_rpc
         self.statistic = self._statistic_of(self.rpc)

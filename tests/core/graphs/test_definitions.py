@@ -54,7 +54,8 @@ def test_each_choice_of_latency_has_its_title_and_lines() -> None:
         SeriesKey("rpc_range", "snapshot", "interval mean"),
     ]
     state = three_live().state
-    graphs = [latency_graph(keys, rpc, name) for rpc, names in latency_choices(keys, state).items() for name in names]
+    choices = latency_choices(keys, lambda _key: 1)
+    graphs = [latency_graph(keys, rpc, name) for rpc, names in choices.items() for name in names]
     assert [
         (graph.title, *(line.name + " (faint)" * line.is_faint for line in graph.lines(keys, state)))
         for graph in graphs

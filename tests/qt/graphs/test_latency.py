@@ -90,6 +90,23 @@ def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: 
         assert panel.labels.rpc_menu.currentText() == rpc
 
 
+@pytest.mark.slow
+def test_default_has_the_most_samples_in_view_until_the_user_chooses(panel: GraphsPanel, live: FakeCluster) -> None:
+    stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 7}
+    run(live, 30)
+    for _second in range(3):
+        go_on(live, 5)
+        live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"aggregated": stats}}})
+    show(panel.view, live.monitor)
+    assert drawn(panel).labels.rpc_menu.currentText() == "append_entries"
+
+    panel.zoom_to(live.now_ns - 12 * NS, live.now_ns)
+    assert drawn(panel).labels.rpc_menu.currentText() == "all RPCs"
+
+    panel.choose_latency("append_entries", "p99")
+    assert drawn(panel).labels.rpc_menu.currentText() == "append_entries"
+
+
 def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 700}
     live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", "aggregated": stats}}})
