@@ -215,14 +215,14 @@ class IntervalMean(Struct, frozen=True, gc=False):
 
 
 class LatencyLevel(Struct, frozen=True, gc=False):
-    """The baseline latency of one kind of RPC, against which rises are detected.
+    """The baseline latency of one peer or kind of RPC, against which rises are detected.
 
     Attributes:
         usual_ms: The last values outside of rises, oldest first.
         rise: The ongoing rise, if any.
         last_ns: When the last value arrived; 0 before the first.
         has_totals: True if the server reports averages since its start. The values are then the computed
-            means between two messages (`IntervalMean`). Otherwise, they are the reported averages.
+            means between two messages (`IntervalMean`). Otherwise, they are as reported.
     """
 
     usual_ms: tuple[float, ...] = ()

@@ -318,16 +318,17 @@ class OtherCluster(Struct, frozen=True, gc=False):
 
 
 class LatencyRise(Struct, frozen=True, gc=False):
-    """`latency_rise` and `latency_rise_ended`: the average latency that a server reports is far above its usual one.
+    """`latency_rise` and `latency_rise_ended`: the latency that a server reports is far above its usual one.
 
     Attributes:
         node_id: Who reported it, which need not be who is slow.
-        rpc: The kind of RPC, as the server names it.
+        rpc: The kind of RPC, as the server names it; "" for the mix of all kinds.
         peak_ms: The highest average so far, or mean between two messages if the averages are totals.
         usual_ms: The median before the rise.
         since_ns: When the first high value arrived.
         until_ns: When the first usual value arrived, or else the last high one; None while it lasts.
         is_end_seen: False if the reports ended while the latency was high.
+        peer: The follower that the RPCs went to; "" for all. With a peer, the values are medians instead of averages.
     """
 
     node_id: str
@@ -337,18 +338,24 @@ class LatencyRise(Struct, frozen=True, gc=False):
     since_ns: EpochNs
     until_ns: EpochNs | None = None
     is_end_seen: bool = False
+    peer: str = ""
 
     def summary(self, _event_type: str) -> str:
         """Return a line with the peak and the usual latency while the rise lasts, and afterwards how the rise ended."""
-        what = f"Latency of {self.rpc} on {self.node_id}"
+        if self.peer:
+            what = f"Median latency from {self.node_id} to {self.peer}"
+        else:
+            what = f"Latency of {self.rpc} on {self.node_id}"
+
         if self.until_ns is None:
             return f"{what} rose to {latency_text(self.peak_ms)} (usually {latency_text(two_digits(self.usual_ms))})"
         return f"{what} {'fell again' if self.is_end_seen else 'is no longer reported'}"
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `node_id`, `rpc`, `peak_ms`, `usual_ms`, and `since` and `until` in RFC 3339."""
+        """Return a JSON object with `node_id`, `peer_id`, `rpc`, `peak_ms`, `usual_ms`, `since` and `until`."""
         return {
             "node_id": self.node_id,
+            "peer_id": self.peer or None,
             "rpc": self.rpc,
             "peak_ms": self.peak_ms,
             "usual_ms": self.usual_ms,

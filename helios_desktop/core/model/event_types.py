@@ -233,7 +233,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "latency_rise": EventType(
         Severity.NOTICE,
         "The latency that {node} reports is at least ten times its usual value, and at least 50\N{NO-BREAK SPACE}ms. "
-        "The message does not say which node is slow. Check the network and the disks at {at}.",
+        "The cause can be at either end. Check the network and the disks at {at}.",
         synonyms="slow spike",
     ),
     "latency_rise_ended": EventType(

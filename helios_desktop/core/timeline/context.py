@@ -37,6 +37,7 @@ from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.timeline.fault_bars import has_bar
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_protocol.message_types import SUBSCRIPTIONS
@@ -248,7 +249,8 @@ class Context:
         gaps += self._blind_rows(live, explanations)
         yield from gaps
 
-        replacements |= _latency_rises(events, _lasting_rises(live), self._cut_rises)
+        troubles = _Periods((row.fault.node, _period(row)) for row in incident_rows if row.fault and has_bar(row))
+        replacements |= _latency_rises(events, _lasting_rises(live), self._cut_rises, troubles)
         silences = _Periods(("", _period(row)) for row in (*interruptions, *gaps))
         is_redundant = self._redundancy_test(events, faults, silences)
         for row, body in events:
@@ -395,22 +397,31 @@ def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:
 
 
 def _latency_rises(
-    events: Iterable[tuple[Row, Fact]], lasting: Collection[LatencyRise], cut_ns: Mapping[LatencyRise, int]
+    events: Iterable[tuple[Row, Fact]],
+    lasting: Collection[LatencyRise],
+    cut_ns: Mapping[LatencyRise, int],
+    faults: _Periods,
 ) -> Iterator[tuple[str, Row]]:
     """Yield (key of the replaced row, new row) per rise. It replaces the row of the message with the peak."""
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}
     for row, body in events:
         if isinstance(body, LatencyRise):
-            key = row.observer, body.rpc, body.since_ns
+            key = row.observer, body.peer or body.rpc, body.since_ns
             latest[key] = body
             if body.until_ns is None:
                 peaks[key] = row
 
     for name, peak in peaks.items():
         rise = latest[name]
+        until_ns = rise.until_ns or cut_ns.get(rise, peak.at_ns)
+        # A fault of either end or of the whole cluster says more, and the median stays high for a while after it.
+        suspects = (rise.node_id, rise.peer, "") if rise.peer else ()
+        if any(faults.cover(node, (rise.since_ns, until_ns), CALM_NS) for node in suspects):
+            continue
+
         row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in lasting)
-        row = _with_end(row, rise.until_ns or cut_ns.get(rise, peak.at_ns))
+        row = _with_end(row, until_ns)
         if not (rise.is_end_seen or row.is_lasting):
             duration = f"> {row.duration}" if row.duration else ""
             row = replace(_without_end(row), rest=END_UNKNOWN, duration=duration)

@@ -38,12 +38,18 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
     """Return the bars for `Timeline.periods`, oldest first. A standing condition has none."""
     groups: list[list[Row]] = []
     end_ns = -math.inf
-    for row in sorted(filter(_has_bar, periods), key=attrgetter("at_ns")):
+    for row in sorted(filter(has_bar, periods), key=attrgetter("at_ns")):
         if row.at_ns > end_ns:
             groups.append([])
         groups[-1].append(row)
         end_ns = max(end_ns, math.inf if row.is_lasting else row.until_ns)
     return [_bar(rows) for rows in groups]
+
+
+def rise_bars(periods: Iterable[Row]) -> list[FaultBar]:
+    """Return a bar per rise in latency. A rise is no fault, so it is only a band on the graphs, and has no label."""
+    rises = (row for row in periods if row.type == "latency_rise")
+    return [_bar([row])._replace(label="") for row in rises]
 
 
 def _bar(rows: Sequence[Row]) -> FaultBar:
@@ -59,17 +65,18 @@ def _bar(rows: Sequence[Row]) -> FaultBar:
 
 def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
     """Return the row of the fault or outage whose bar covers a time. Of several, return the one that began last."""
-    covering = (row for row in periods if row.covers(at_ns) and _has_bar(row))
+    covering = (row for row in periods if row.covers(at_ns) and has_bar(row))
     return max(covering, key=attrgetter("at_ns"), default=None)
 
 
 def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
     """Return start and end of each fault and each rise in latency, in epoch seconds. *Usually* leaves them out."""
-    rows = (row for row in periods if row.type == "latency_rise" or _has_bar(row))
+    rows = (row for row in periods if row.type == "latency_rise" or has_bar(row))
     return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)
 
 
-def _has_bar(row: Row) -> bool:
+def has_bar(row: Row) -> bool:
+    """Return whether a row is an outage, or a fault other than a standing condition."""
     rule = None if row.fault is None else RULES.get(row.fault.cause)
     return is_trouble(row) and (rule is None or rule.incident_topic == HEALTH)
 

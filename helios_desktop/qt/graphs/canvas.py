@@ -21,7 +21,7 @@ from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
+from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, rise_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend_table import table_px
@@ -108,6 +108,7 @@ class GraphCanvas(QWidget):
         self.notes: Sequence[Note] = ()
         self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
+        self._rises: Sequence[FaultBar] = ()
         self._unusual: Sequence[RangeS] = ()
 
         # What was last drawn
@@ -317,6 +318,7 @@ class GraphCanvas(QWidget):
         self.notes = notes
         self._periods = periods
         self._faults = fault_bars(periods)
+        self._rises = rise_bars(periods)
         self._unusual = unusual
         if needs_redraw:
             self.redraw()
@@ -509,9 +511,6 @@ class GraphCanvas(QWidget):
         markers += (Marker(note.at_ns, note.text or "Bookmark", is_note=True) for note in self.notes)
         markers = [marker for marker in markers if self.visible_time(marker.at_ns)]
 
-        started_faults = (bar for bar in self._faults if bar.since_ns <= scale.until_ns)
-        visible_faults = [bar for bar in started_faults if bar.until_ns is None or bar.until_ns >= scale.since_ns]
-
         states = (view.latest, *(period.state for period in periods))
         return GraphStyle(
             theme=view.theme,
@@ -521,7 +520,8 @@ class GraphCanvas(QWidget):
             colours=member_colours(name for state in states for name in state.role_spans),
             bands=bands(periods, scale.since_ns, scale.until_ns),
             markers=markers,
-            faults=visible_faults,
+            faults=_visible_bars(self._faults, scale),
+            rises=_visible_bars(self._rises, scale),
         )
 
     def _lay_out(self) -> None:
@@ -677,6 +677,11 @@ class GraphCanvas(QWidget):
 
 def _drawn_part(viewpoint: Viewpoint) -> tuple[object, ...]:
     return viewpoint.shown, viewpoint.zoom_s, viewpoint.node, viewpoint.enlarged, viewpoint.isolated
+
+
+def _visible_bars(bars: Sequence[FaultBar], scale: TimeScale) -> list[FaultBar]:
+    started_bars = (bar for bar in bars if bar.since_ns <= scale.until_ns)
+    return [bar for bar in started_bars if bar.until_ns is None or bar.until_ns >= scale.since_ns]
 
 
 def _lags(state: ClusterState) -> list[int | None]:

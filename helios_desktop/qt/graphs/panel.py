@@ -156,7 +156,8 @@ class GraphsPanel(GraphCanvas):
             return self.lanes.tip(node, at_ns, self.view.times)
 
         style = self._style
-        bars = (bar for bar in style.faults if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns))
+        all_bars = style.faults if graph is None else (*style.faults, *style.rises)
+        bars = (bar for bar in all_bars if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns))
         rows = [row for bar in bars for row in bar.rows]
         rows.sort(key=lambda row: not row.covers(at_ns))
         lines = [f"{row.text} {row.duration}".strip() for row in rows[:_MAX_TIP_ROWS]]

@@ -59,6 +59,7 @@ class GraphStyle(NamedTuple):
         bands: The outages and times without data, which are shaded.
         markers: The vertical lines across all plots.
         faults: The bars of the lane *Faults*.
+        rises: The large rises in latency, which are shaded like lesser faults.
     """
 
     theme: Theme
@@ -69,6 +70,7 @@ class GraphStyle(NamedTuple):
     bands: Sequence[Band]
     markers: Sequence[Marker]
     faults: Sequence[FaultBar] = ()
+    rises: Sequence[FaultBar] = ()
 
     def colour_of(self, node: str) -> QColor:
         """Return the colour of the member with the ID `node`, as on its card; the accent colour for an unknown ID."""

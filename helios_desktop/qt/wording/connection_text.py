@@ -10,6 +10,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.headline import unresolved_alarm
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import NOT_CONNECTED, STALE_AFTER_NS, ClusterState, ObserverState
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import recovery_advice
@@ -431,6 +432,8 @@ def warning_text(state: ClusterState, now_ns: int) -> str:
     """Return a sentence about a large rise in latency while it lasts, and one about a server's latest error; or ""."""
     observers = state.active_observers
     rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
+    if any(incident.topic == HEALTH for incident in state.open_incidents):
+        rises = [rise for rise in rises if not rise.peer]  # the fault says more, as in the timeline
     sentences = [f"{rises[0].summary('')}."] if rises else []
 
     lost_nodes = {node for node, member in state.health.members.items() if member.is_lost}  # their cards have the error

@@ -1,4 +1,4 @@
-"""A large rise in the guide's `latency` is one row, which leads to the message with its figure."""
+"""A large rise in latency is one row, which leads to the message with its figure."""
 
 from collections.abc import Iterable
 from itertools import accumulate
@@ -13,6 +13,7 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.core.timeline.timeline import Timeline
+from tests.support.fold_driver import NS, FoldDriver, latency, peer, three_live
 from tests.support.guide_messages import GATEWAY, Guide, reconnect
 from tests.support.timelines import followed, journal_of, recorded, rows_of
 
@@ -104,3 +105,30 @@ def test_value_that_is_only_sent_when_it_changes_can_rise_until_its_rpc_is_idle(
 def test_rise_at_the_end_of_a_recording_has_its_least_duration(tmp_path: Path) -> None:
     with recorded(sent([*CALM, 900, 900, 900]).observations, tmp_path / "a.journal") as timeline:
         assert [plain_numbers(row.duration) for row in rises(timeline)] == ["> 10 s"]
+
+
+def with_medians(medians_ms: Iterable[float]) -> FoldDriver:
+    """Return a cluster whose leader has reported these medians for node2, while node3 stayed fast."""
+    driver = three_live()
+    for number, median_ms in enumerate(medians_ms, 1):
+        driver.wait(5)
+        driver.beat(commit=100 + number)
+        peers = [peer("node2", p50=median_ms), peer("node3")]
+        for follower in peers:
+            follower["aggregated"] = follower["append_entries"] | {"count": 100 * number}
+            follower["last_contact_unix"] = driver.now_ns // NS
+        driver.frame("node1", "latency", latency(*peers))
+    return driver
+
+
+def test_rise_to_one_follower_names_it() -> None:
+    (row,) = rises(followed(with_medians([*CALM, 80, 82, 81, *CALM]).observations))
+    assert plain_numbers(row.text) == "Median latency from node1 to node2 rose to 82 ms (usually 2.5 ms)."
+    assert row.duration_ns == 15 * NS
+
+
+@pytest.mark.parametrize(("aftermath_ms", "row_count"), [(2.5, 0), (80, 1)])
+def test_rise_has_a_row_beside_a_fault_only_if_it_lasts_far_longer(aftermath_ms: float, row_count: int) -> None:
+    timeline = followed(with_medians([*CALM, *[400] * 5, *[aftermath_ms] * 15, *CALM]).observations)
+    assert len(timeline.incidents()) == 1
+    assert len(rises(timeline)) == row_count

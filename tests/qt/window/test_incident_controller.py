@@ -434,3 +434,22 @@ async def test_open_incident_is_named_once_the_headline_is_about_something_else(
     await loaded(window)
     assert "node3" not in window.panels.header.headline.text
     assert window.panels.why.title.startswith("node3 ")
+
+
+@pytest.mark.slow
+async def test_rise_in_latency_has_a_band_with_words_but_no_bar(window: MainWindow, live: FakeCluster) -> None:
+    for average_ms in (2, 2, 2, 2, 90, 90, 2):
+        go_on(live, 5)
+        stats = {"count": 9, "avg_value_ms": average_ms, "min_value_ms": 1, "max_value_ms": 99}
+        live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+    show(window.view, live.monitor)
+    await loaded(window)
+
+    charts = drawn(window.panels.charts)
+    plot_y = round(charts.drawn[0].area.center().y()) + 7  # beside the grid line
+    inside = place(charts, live.now_s - 7, plot_y)
+    outside = place(charts, live.now_s - 22, plot_y)
+    picture = charts.grab().toImage()
+    assert picture.pixel(inside) != picture.pixel(outside)
+    assert "rose to 90" in tip(charts, inside)
+    assert tip(charts, place(charts, live.now_s - 7, charts.lanes_px - 5)) == ""

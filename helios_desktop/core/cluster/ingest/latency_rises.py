@@ -1,11 +1,12 @@
-"""Finds large rises in the guide's `latency` message, which has one average per kind of RPC.
+"""Finds large rises in latency: of the leader's median per follower, or else of the average per kind of RPC.
 
-It does not say which follower is slow, so the rule `slow_replication` cannot use it. A rise is therefore only an event:
-it blames nobody, and is neither an incident nor an alert.
+A rise need not do harm, and an average does not say which follower is slow. A rise is therefore only an event: it
+blames nobody, and is neither an incident nor an alert.
 """
 
+from collections.abc import Iterator
 from statistics import median
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -14,6 +15,8 @@ from helios_desktop.core.cluster.ingest.present_values import present_latency, s
 from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
 from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import Contact, MemberReport, Role
+from helios_protocol.messages import Latency
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
@@ -23,11 +26,18 @@ _MIN_VALUES: Final = 3
 _HELD_NS: Final = 15 * NS
 """Fewer values are enough if one has held for this long: a server may send its latency only when it changes."""
 _ABSENT_NS: Final = 30 * NS
-"""A rise ends if later messages have had no value for its kind of RPC for this long."""
+"""A rise ends if later messages have had no value for its peer or kind of RPC for this long."""
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
-_MAX_RPCS: Final = 16
-"""Raft has three kinds, but a server can invent a new one with each message."""
+_MAX_LEVELS: Final = 32
+"""A server can invent a new peer or kind of RPC with each message."""
+
+
+class _Measurement(NamedTuple):
+    value_ms: float
+    rpc: str
+    peer: str = ""
+    has_totals: bool = False
 
 
 def track_rises(observer: ObserverState, observation: Observation) -> tuple[ObserverState, list[Event]]:
@@ -43,29 +53,58 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
     latency = observer.report.latency
     if latency is None or observer.connection.is_catching_up:
         return observer, []
-    peers = latency.value.peers or {}
-    if any(peer.aggregated and peer.last_contact_unix is not None for peer in peers.values()):
-        return observer, []
 
     levels = dict(observer.latency_levels)
     events = []
     node = observer.node or observer.name
-    for rpc, stats in stats_by_rpc(latency).items():
-        level = levels.get(rpc, LatencyLevel())
+    measurements = _medians(observer.report, latency.value) if _has_medians(latency.value) else _averages(observer)
+    for measurement in measurements:
+        key = measurement.peer or measurement.rpc
+        if not 0 <= measurement.value_ms < _MAX_MS or len({*levels, key}) > _MAX_LEVELS:
+            continue
+
+        level, news = _next_level(levels.get(key, LatencyLevel()), measurement, observation.received_ns, node)
+        levels[key] = replace(level, last_ns=observation.received_ns, has_totals=measurement.has_totals)
+        if news is not None:
+            events.append(_event(news, observer, observation))
+    return replace(observer, latency_levels=levels), events
+
+
+def _has_medians(latency: Latency) -> bool:
+    return any(
+        peer.aggregated and peer.aggregated.p50_value_ms is not None and peer.last_contact_unix is not None
+        for peer in (latency.peers or {}).values()
+    )
+
+
+def _medians(report: MemberReport, latency: Latency) -> Iterator[_Measurement]:
+    # The server repeats its figures after it has stepped down, and for a peer that does not respond.
+    if report.contacts is None or not report.has_role(Role.LEADER):
+        return
+
+    for name, peer in (latency.peers or {}).items():
+        stats = peer.append_entries or peer.aggregated
+        contact = report.contacts.value.get(name, Contact())
+        if stats is not None and stats.p50_value_ms and _has_new_responses(contact):
+            rpc = "append_entries" if peer.append_entries else ""
+            yield _Measurement(stats.p50_value_ms, rpc, peer=name)
+
+
+def _has_new_responses(contact: Contact) -> bool:
+    """Return whether a peer has just responded, and not only to requests that hung while it was lost."""
+    counts = contact.counts
+    return len(counts) > 1 and counts[-1].answered > counts[-2].answered and counts[-1].typical_ms > 0
+
+
+def _averages(observer: ObserverState) -> Iterator[_Measurement]:
+    for rpc, stats in stats_by_rpc(observer.report.latency).items():
+        level = observer.latency_levels.get(rpc, LatencyLevel())
         mean = observer.interval_means.get(rpc, IntervalMean())
         # An average since the start stays high long after a spike, so it cannot stand in for a missing mean.
         has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
         value_ms = mean.mean_ms if has_totals else stats.avg_value_ms
-        if not stats.count or value_ms is None or not 0 <= value_ms < _MAX_MS:
-            continue
-        if len({*levels, rpc}) > _MAX_RPCS:
-            continue
-
-        level, news = _next_level(level, value_ms, observation.received_ns, node, rpc)
-        levels[rpc] = replace(level, last_ns=observation.received_ns, has_totals=has_totals)
-        if news is not None:
-            events.append(_event(news, observer, observation))
-    return replace(observer, latency_levels=levels), events
+        if stats.count and value_ms is not None:
+            yield _Measurement(value_ms, rpc, has_totals=has_totals)
 
 
 def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
@@ -76,13 +115,13 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
     """
     levels = dict(observer.latency_levels)
     events = []
-    for rpc, level in observer.latency_levels.items():
+    for key, level in observer.latency_levels.items():
         if level.rise is None:
             continue
         is_subscribed = observer.traffic.topics[Topic.LATENCY].requested
         latency = present_latency(observer, tick.received_ns) if is_subscribed else None
         if latency is None or latency.at_ns - level.last_ns > _ABSENT_NS:
-            levels[rpc] = replace(level, rise=None)
+            levels[key] = replace(level, rise=None)
             events.append(_event(replace(level.rise, until_ns=level.last_ns), observer, tick))
 
     if events:
@@ -91,16 +130,24 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
 
 
 def _next_level(
-    level: LatencyLevel, value_ms: float, now_ns: int, node: str, rpc: str
+    level: LatencyLevel, measurement: _Measurement, now_ns: int, node: str
 ) -> tuple[LatencyLevel, LatencyRise | None]:
     """Return the level after a value, and its rise if there is news about that."""
+    value_ms = measurement.value_ms
     rise = level.rise
     if rise is None:
         min_values = 1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES
         usual_ms = median(level.usual_ms) if len(level.usual_ms) >= min_values else None
         if usual_ms is None or value_ms < _threshold_ms(usual_ms):
             return replace(level, usual_ms=(*level.usual_ms, value_ms)[-_KEPT_VALUES:]), None
-        rise = LatencyRise(node_id=node, rpc=rpc, peak_ms=value_ms, usual_ms=usual_ms, since_ns=now_ns)
+        rise = LatencyRise(
+            node_id=node,
+            rpc=measurement.rpc,
+            peer=measurement.peer,
+            peak_ms=value_ms,
+            usual_ms=usual_ms,
+            since_ns=now_ns,
+        )
     elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # so that values near the threshold are one rise
         return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
     elif value_ms <= rise.peak_ms:
