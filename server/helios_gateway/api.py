@@ -127,12 +127,12 @@ class NodeGateway:
     def publish(self, message_type: str, data: _Data, /) -> None:
         """Send a message to the subscribed clients. It can be called from any thread, and never waits.
 
-        Numbers of any type are converted, and long texts are shortened. What cannot be sent, such as a NaN, is logged
-        once and skipped. Metrics are also kept for later clients, even before the `with` block.
+        Numbers of any type are converted, and long texts are shortened. What cannot be sent is logged once and skipped.
+        Metrics are also kept for later clients, even before the `with` block.
 
         Args:
             message_type: "state_change", "peer_change", "snapshot", "custom_metrics" or "error".
-            data: The message's `data`, with the keys of the guide. A metric that was deleted is None.
+            data: The message's `data`, with the keys of the guide. None deletes a metric, as NaN does a gauge.
 
         Raises:
             ValueError: The type or a key is wrong. Nothing is sent.

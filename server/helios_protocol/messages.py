@@ -11,6 +11,7 @@ All `*_ms` are milliseconds, `*_bytes` bytes; `*_index` and `term` start at 1, a
 """
 
 import math
+from itertools import islice
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -507,6 +508,16 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
             total = self.sum - before.sum
             count = self.value - before.value
         return total / count if count >= 1 and math.isfinite(total) else None
+
+
+def labelled_name(name: str, labels: object) -> str:
+    """Return `name{label="text"}`; only the name if it has labels already, or the result would be too long."""
+    if "{" in name or not isinstance(labels, dict):
+        return name
+    pairs = sorted(islice(labels.items(), MAX_LABELS))
+    selector = ",".join(f'{label}="{text}"' for label, text in pairs if isinstance(text, str | int | float))
+    full_name = f"{name}{{{selector}}}"
+    return full_name if selector and len(full_name) <= MAX_TEXT else name
 
 
 class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):

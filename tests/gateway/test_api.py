@@ -214,9 +214,13 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
 @pytest.mark.parametrize(
     ("message_type", "data", "sent"),
     [
-        ("custom_metrics", {"a": gauge(np.float32(2.5)), "b": gauge(math.nan)}, {"a": gauge(2.5)}),
+        ("custom_metrics", {"a": gauge(np.float32(2.5)), "b": gauge(math.nan)}, {"a": gauge(2.5), "b": None}),
         ("custom_metrics", {"a": gauge(Decimal("0.5")), "b": gauge(10**400)}, {"a": gauge(0.5)}),
-        ("custom_metrics", {"a": gauge(2**64), "b": gauge(None), "c": gauge(object())}, {"a": gauge(2.0**64)}),
+        (
+            "custom_metrics",
+            {"a": gauge(2**64), "b": gauge(None), "c": gauge(object())},
+            {"a": gauge(2.0**64), "b": None},
+        ),
         (
             "custom_metrics",
             {"a": [gauge(True) | {"labels": {"shard": 7}}, gauge(math.inf), None]},
@@ -414,3 +418,14 @@ async def test_sidecar_serves_nomad_with_only_the_gateway_installed(python_of_a_
         finally:
             sidecar.kill()
             await sidecar.communicate()
+
+
+@pytest.mark.slow
+async def test_gauge_that_became_nan_is_deleted_without_those_of_other_labels(gateway: NodeGateway) -> None:
+    first, second = (gauge(1) | {"labels": {"shard": shard}} for shard in "12")
+    gateway.publish("custom_metrics", {"a": [first, second], "b": first})
+    gateway.publish("custom_metrics", dict.fromkeys("ab", first | {"value": math.nan}))
+    async with client(gateway.url) as connected:
+        assert (await received(connected, "custom_metrics"))["data"] == {"a": second}
+        gateway.publish("custom_metrics", {"a": second | {"value": math.nan}})
+        assert (await received(connected, "custom_metrics"))["data"] == {'a{shard="2"}': None}

@@ -9,7 +9,6 @@ import math
 import re
 from collections.abc import Callable, Collection, Mapping
 from enum import Enum
-from functools import partial
 from itertools import islice
 from typing import Any, Final, SupportsFloat
 
@@ -26,6 +25,7 @@ from helios_protocol.messages import (
     Latency,
     Metric,
     Stats,
+    labelled_name,
 )
 
 _KEYS: Final = {
@@ -95,16 +95,29 @@ class Converter:
     def _metrics(self, what: str, data: object) -> dict[str, Any] | None:
         metrics: dict[str, Any] = {}
         for name, given in _mapping(data, what).items():
-            convert = partial(self._or_none, _metric, f"metric {name!r}")
             if given is None or given in ([], ()):
                 metrics[name] = None
-            elif isinstance(given, list | tuple):
-                converted = (convert(one) for one in given[:MAX_METRICS] if one is not None)
-                if labelled := list(filter(None, converted)):
-                    metrics[name] = labelled
-            elif metric := convert(given):
-                metrics[name] = metric
+            else:
+                metrics |= self._entries(name, given)
         return metrics or None
+
+    def _entries(self, name: str, given: object) -> dict[str, Any]:
+        """Return the entries of a message for one metric, or for a list of metrics with different labels."""
+        items = given[:MAX_METRICS] if isinstance(given, list | tuple) else [given]
+        converted = (self._or_none(_metric, f"metric {name!r}", item) for item in items if item is not None)
+
+        entries: dict[str, Any] = {}
+        series = []
+        for metric in filter(None, converted):
+            if "value" in metric or "count" in metric:
+                series.append(metric)
+            else:
+                # Without a deletion, clients would go on showing the last value of a gauge that became NaN.
+                entries[labelled_name(name, metric.get("labels"))] = None
+
+        if series:
+            entries[name] = series if isinstance(given, list | tuple) else series[0]
+        return entries
 
 
 def _flat_body(message_type: str, data: object) -> Body:
@@ -130,14 +143,14 @@ def _stats(what: str, data: object) -> Stats:
 def _metric(what: str, data: object) -> dict[str, Any]:
     amount_key = "count" if "count" in _mapping(data, what) else "value"
     fields = _fields(data, what, ("type", amount_key), _OPTIONAL_METRIC_KEYS)
-    if fields[amount_key] is None:
+    if fields[amount_key] is None and fields["type"] != "gauge":
         raise ValueError(f"its {amount_key} is not a finite number")
     fields = {key: value for key, value in fields.items() if value is not None}
     if "labels" in fields:
         fields["labels"] = {label: _text(value) for label, value in fields["labels"].items()}
     if "observations" in fields:
         fields["observations"] = fields["observations"][-MEAN_OBSERVATIONS:]
-    msgspec.convert({"value": fields[amount_key], **fields}, Metric)
+    msgspec.convert({"value": fields.get(amount_key, 0), **fields}, Metric)
     return fields
 
 

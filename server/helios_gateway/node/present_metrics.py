@@ -4,7 +4,7 @@ import threading
 from collections.abc import Mapping
 from typing import Any
 
-from helios_protocol.messages import MAX_METRICS
+from helios_protocol.messages import MAX_METRICS, labelled_name
 
 
 class PresentMetrics:
@@ -12,7 +12,7 @@ class PresentMetrics:
 
     def __init__(self) -> None:
         self._lock = threading.RLock()  # a signal handler may publish too
-        self._series: dict[str, dict[frozenset[tuple[str, str]], object]] = {}
+        self._series: dict[str, dict[str, object]] = {}
         self._count = 0
 
     def update(self, changed: Mapping[str, Any]) -> bool:
@@ -21,7 +21,7 @@ class PresentMetrics:
             has_room = True
             for name, value in changed.items():
                 if value is None:
-                    self._count -= len(self._series.pop(name, ()))
+                    self._delete(name)
                     continue
 
                 metrics = value if isinstance(value, list) else [value]
@@ -36,11 +36,22 @@ class PresentMetrics:
             lists = {name: list(series.values()) for name, series in self._series.items()}
         return {name: series if len(series) > 1 else series[0] for name, series in lists.items()}
 
+    def _delete(self, name: str) -> None:
+        """Delete all series of a name, or only one if the name has labels."""
+        self._count -= len(self._series.pop(name, ()))
+
+        family = name.partition("{")[0]
+        if name in self._series.get(family, ()):
+            del self._series[family][name]
+            self._count -= 1
+            if not self._series[family]:
+                del self._series[family]
+
     def _keep(self, name: str, metric: Mapping[str, Any]) -> bool:
-        labels = frozenset(metric.get("labels", {}).items())
-        if labels not in self._series.get(name, ()):
+        full_name = labelled_name(name, metric.get("labels"))
+        if full_name not in self._series.get(name, ()):
             if self._count >= MAX_METRICS:
                 return False
             self._count += 1
-        self._series.setdefault(name, {})[labels] = metric
+        self._series.setdefault(name, {})[full_name] = metric
         return True

@@ -220,7 +220,16 @@ def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
     assert driver.state.health.headline == "node1 is leader in term 5"
 
 
-@pytest.mark.parametrize("deletion", [None, {}, {"request_count": None}])
+@pytest.mark.parametrize(
+    "deletion",
+    [
+        None,
+        {},
+        {"request_count": None},
+        {"request_count": {"type": "gauge", "value": None}},
+        {"request_count": {"type": "gauge", "value": "NaN"}},
+    ],
+)
 def test_null_deletes_a_metric_and_empty_data_deletes_none(deletion: object) -> None:
     guide = Guide()
     guide.frame(GATEWAY, "custom_metrics", EXAMPLES["custom_metrics"])
