@@ -38,7 +38,7 @@ from helios_desktop.core.graphs.samples import (
 )
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
-from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.times import RangeS
 from helios_protocol.names import name_order
 from helios_protocol.timestamps import NS, EpochNs
@@ -64,7 +64,7 @@ class VisibleData(NamedTuple):
         affected: The members of a report's incident. Their lines take precedence for the extreme value.
         placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
         unusual: The faults and rises that *usually* leaves out, as for `usual_value`.
-        selected_state: The state at the selected time, if a time is selected and was read.
+        card_state: The state that the cards show, if it was read and its time is in view.
     """
 
     periods: Sequence[GraphPeriod]
@@ -79,7 +79,7 @@ class VisibleData(NamedTuple):
     affected: tuple[str, ...] = ()
     placeholder: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
     unusual: Sequence[RangeS] = ()
-    selected_state: ClusterState | None = None
+    card_state: ClusterState | None = None
 
     @property
     def end_s(self) -> float:
@@ -338,15 +338,7 @@ class GraphRow:
             return GraphReading("Off", is_old=True)
         if self.definition.key == COMMIT_RATE and data.stopped and not data.focus_s:
             return GraphReading(self.definition.value_text(0.0), data.stopped, is_critical=True)
-
-        reading = self._highest_reading(data.end_s)
-        if reading is None:
-            return self._old_reading()
-        if self.definition.key == COMMIT_RATE:
-            indices = (node.commit_index for node in data.state.nodes.values() if not node.is_stale)
-            if commit_index := max(filter(None, indices), default=None):
-                return reading._replace(detail=f"index {count_text(commit_index)}")
-        return reading
+        return self._highest_reading(data.end_s) or self._old_reading()
 
     def _old_reading(self) -> GraphReading:
         """Return the reading if no line has a current value."""

@@ -1,15 +1,23 @@
 """A graph in one row of a list: its present value, and a sparkline of its highest line."""
 
 from collections.abc import Collection, Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.history.series import MAX_VALID_S, MIN_VALID_S, Sampled, SeriesKey, metric_kind
+from helios_desktop.core.cluster.history.series import (
+    MAX_VALID_S,
+    MEAN_VALID_S,
+    MIN_VALID_S,
+    Sampled,
+    SeriesKey,
+    metric_kind,
+)
 from helios_desktop.core.cluster.ingest.present_values import present_metric
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, node_name_of
+from helios_desktop.core.graphs.definitions import GraphDefinition, node_name_of
 from helios_desktop.core.graphs.graph import VisibleData, is_outdated, samples_of, whose_text
 from helios_desktop.core.graphs.samples import Array, Point, growth, last_sample, value_at, values_at
 from helios_desktop.core.model.formatting import (
@@ -18,6 +26,7 @@ from helios_desktop.core.model.formatting import (
     sent_number_text,
     short_count_text,
 )
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_protocol.timestamps import NS, EpochNs
 
@@ -80,7 +89,9 @@ def graph_overview(
         sparkline = np.fmax(sparkline, _highest(drawn_samples, edges_s))
 
         point = value_at(samples, at_s)
-        if point and (at_ns is not None or not _is_unknown_now(definition, line, data)):
+        if point and line.key.kind == "lag" and data.card_state is not None:
+            point = _lag_on_card(line.name, data.card_state)
+        if point and (at_ns is not None or not is_outdated(definition, line, data)):
             sent_s, value = point
             rate_point = value_at(drawn_samples, at_s) if line.key.kind == "counter" else None
             rate = rate_point[1] if rate_point else 0
@@ -92,6 +103,10 @@ def graph_overview(
 
     if at_ns is None and definition.topic is not None and off_since_ns(data.state, definition.topic) is not None:
         return GraphOverview("", "", sparkline, is_off=True)
+
+    if definition.metric is not None and definition.metric.kind == "mean":
+        newer_values = [mean for mean in current_values if not _is_of_former_leader(mean, data.state, at_s)]
+        current_values = newer_values or current_values
 
     overdue_s = MIN_VALID_S
     if not current_values:
@@ -110,18 +125,26 @@ def graph_overview(
     return GraphOverview(_text(definition, value), f"{age} old", sparkline, is_off=False, is_old=True)
 
 
-def _is_unknown_now(definition: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
-    if is_outdated(definition, line, data):
-        return True
-    if line.key.kind != "lag" or data.end_s != data.now_ns / NS:
+def _lag_on_card(name: str, state: ClusterState) -> Point | None:
+    """A card has a new lag at once, but the series only with the next tick."""
+    node = state.nodes.get(name)
+    if node is None or node.lag is None or node.lag_ns is None:
+        return None
+    return node.lag_ns / NS, node.lag
+
+
+def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> bool:
+    """Return whether a mean can cover a time in which its node led, although it no longer does at `at_s`."""
+    spans = [span for span in state.role_spans.get(mean.name, ()) if span.since_ns / NS <= at_s]
+    ends_s = [following.since_ns / NS for span, following in pairwise(spans) if span.role is Role.LEADER]
+    if not ends_s or spans[-1].role is Role.LEADER:
         return False
-    node = data.state.nodes.get(line.key.name)
-    return node is not None and node.lag is None
+    return mean.sent_s - MEAN_VALID_S < ends_s[-1]
 
 
 def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int | None) -> list[_LineValue]:
     """Return the values of a custom metric from the state, which also has those beyond the limit of the history."""
-    state = data.state if at_ns is None else data.selected_state
+    state = data.state if at_ns is None else data.card_state
     if state is None or definition.metric is None:
         return []
 

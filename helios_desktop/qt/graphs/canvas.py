@@ -151,7 +151,7 @@ class GraphCanvas(QWidget):
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
         view.navigator.viewpoint_changed.connect(self._follow)
-        view.time_changed.connect(self._show_selected_state)
+        view.time_changed.connect(self._show_card_state)
         view.incident_changed.connect(self.redraw)
 
     # Which graphs
@@ -296,6 +296,8 @@ class GraphCanvas(QWidget):
 
         if self._is_stale or (view.is_present and abs(view.end_ns - self._drawn_ns) >= period_ns):
             self._update(view.source)
+        elif view.is_present and _lags(self._card_state) != _lags(self.data.card_state):
+            self._show_card_state()
 
     def redraw(self) -> None:
         """Schedule a redraw before the next paint, without the rate limit of `refresh`. Several calls draw once."""
@@ -499,7 +501,7 @@ class GraphCanvas(QWidget):
             blind_ns=blind_since_ns(view.latest),
             placeholder=graph_placeholder,
             unusual=self._unusual,
-            selected_state=self._selected_state,
+            card_state=self._card_state,
         )
 
     def _style_of(self, periods: Sequence[GraphPeriod]) -> GraphStyle:
@@ -547,15 +549,17 @@ class GraphCanvas(QWidget):
         self._fill_tables()
 
     @property
-    def _selected_state(self) -> ClusterState | None:
+    def _card_state(self) -> ClusterState | None:
         selected = self.view.navigator.selected
-        return None if selected is None else selected.state
+        if selected is None:
+            return self.view.state if self.scale.until_ns >= self._drawn_ns else None
+        return selected.state if self.visible_time(self.pinned_ns) else None
 
-    def _show_selected_state(self) -> None:
+    def _show_card_state(self) -> None:
         self._fill_tables()
         # Like the cards, the list keeps its values until the state has arrived. It is a third of the cost of a step.
         if not (self.view.is_loading or self._is_stale):
-            self.data = self.data._replace(selected_state=self._selected_state)
+            self.data = self.data._replace(card_state=self._card_state)
             self.updated.emit()
 
     def _fill_tables(self) -> None:
@@ -684,5 +688,5 @@ def _visible_bars(bars: Sequence[FaultBar], scale: TimeScale) -> list[FaultBar]:
     return [bar for bar in started_bars if bar.until_ns is None or bar.until_ns >= scale.since_ns]
 
 
-def _lags(state: ClusterState) -> list[int | None]:
-    return [node.lag for node in state.nodes.values()]
+def _lags(state: ClusterState | None) -> list[int | None]:
+    return [] if state is None else [node.lag for node in state.nodes.values()]

@@ -60,6 +60,14 @@ def test_lag_needs_statuses_of_the_same_period() -> None:
     assert viewed(driver).nodes["node3"].lag is None
 
 
+def test_node_with_the_commit_index_of_the_leader_has_no_lag() -> None:
+    driver = FoldDriver("node1", "node3")
+    driver.real_status("node3")
+    driver.wait(2)
+    lead(driver, match_index=7)
+    assert viewed(driver).nodes["node3"].lag == 0
+
+
 def test_lag_is_kept_until_the_next_report() -> None:
     driver = FoldDriver("node1")
     lead(driver, match_index=90)

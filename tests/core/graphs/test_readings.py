@@ -120,14 +120,10 @@ def test_reading(definition: GraphDefinition, visible: VisibleData, expected: st
     assert plain_numbers(f"{graph.text.removeprefix('Lag').lstrip(', ')} [{marks.strip()}]") == expected
 
 
-def test_commits_have_the_highest_current_index_or_say_why_they_stopped() -> None:
-    nodes = {
-        name: msgspec.structs.replace(node, commit_index=index, is_stale=index == 9)
-        for index, (name, node) in enumerate(LED_BY_NODE1.nodes.items(), 7)
-    }
-    visible = data(FLAT, kind="commit_rate", node="node2", state=ClusterState(nodes=nodes))
+def test_commits_have_their_rate_or_say_why_they_stopped() -> None:
+    visible = data(FLAT, kind="commit_rate", node="node2", state=LED_BY_NODE1)
     stopped = visible._replace(stopped="no quorum")
-    working = GraphReading(rate_text(4), "index 8", "cluster")
+    working = GraphReading(rate_text(4), "", "cluster")
     assert drawn(COMMITS, visible).reading == drawn(COMMITS, stopped._replace(focus_s=(1, 2))).reading == working
     assert drawn(COMMITS, stopped).reading == GraphReading(rate_text(0), "no quorum", is_critical=True)
 
@@ -168,6 +164,20 @@ def test_gap_is_marked_unless_something_explains_it() -> None:
     assert not list(graph.gaps([(1, 2), (110, 150)]))
     assert not list(drawn(LAG, data(line, state=off((110, None)))).gaps([]))
     assert not list(drawn(RARE, data(line)).gaps([]))
+
+
+def test_lag_in_the_list_is_that_of_the_cards() -> None:
+    visible = data(FLAT, FLAT, card_state=LED_BY_NODE1)
+    assert graph_overview(LAG, visible, visible.periods[0].series.keys()).value == "0"
+
+
+@pytest.mark.parametrize(("stepped_down_s", "expected"), [(50, "9"), (150, "4"), (170, "9")])
+def test_list_leaves_out_the_mean_of_a_leadership_that_has_ended(stepped_down_s: int, expected: str) -> None:
+    leading = msgspec.structs.replace(LED_BY_NODE1.role_spans["node1"][-1], since_ns=0)
+    following = msgspec.structs.replace(LED_BY_NODE1.role_spans["node2"][-1], since_ns=stepped_down_s * NS)
+    visible = data("9 " * 12, FLAT, kind="mean", state=ClusterState(role_spans={"node1": (leading, following)}))
+    keys = visible.periods[0].series.keys()
+    assert graph_overview(metric_graphs(keys, visible.state)[0], visible, keys).value == expected
 
 
 def test_subscription_is_off_no_longer_than_its_run() -> None:

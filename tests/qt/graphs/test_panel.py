@@ -49,7 +49,7 @@ def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live
     run(live, 30)
     show(view, live.monitor)
     assert reading(panel) == ("4 ms", "slowest follower")
-    assert reading(panel, "commit_rate") == ("1 /s", "index 104 247")
+    assert reading(panel, "commit_rate") == ("1 /s", "")
     assert f"Latency p99 4{NBSP}ms, slowest follower" in drawn(panel).accessibleDescription()
 
 

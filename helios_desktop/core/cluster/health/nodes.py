@@ -98,15 +98,18 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
     own_status = evidence.status(node)
     if leader_status is None or leader_status.commit_index is None:
         return None, None
+
+    if own_status is not None:
+        index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
+        own_lag = None if index is None else max(0, leader_status.commit_index - index)
+        is_recent = leader_status.at_ns - own_status.at_ns <= SAME_PERIOD_NS
+        # Having reached the index is proof, whereas the Go server's match index starts over after a snapshot.
+        if own_lag == 0 or (own_lag and is_recent and node not in leader_status.match_indices):
+            return own_lag, max(own_status.at_ns, leader_status.at_ns)
+
     if node in leader_status.match_indices:
         return max(0, leader_status.commit_index - leader_status.match_indices[node]), leader_status.at_ns
-
-    if own_status is None or leader_status.at_ns - own_status.at_ns > SAME_PERIOD_NS:
-        return None, None
-    index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
-    if index is None:
-        return None, None
-    return max(0, leader_status.commit_index - index), max(own_status.at_ns, leader_status.at_ns)
+    return None, None
 
 
 def _round_trips(node: str, leader_report: MemberReport) -> Stats | None:
