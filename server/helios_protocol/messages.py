@@ -795,6 +795,7 @@ class DecodedFrame(Struct, frozen=True, gc=False):
         unread: The paths of the parts that had a wrong type or were too large, and are left out.
         simulated: Only from the demo gateway: the cluster is a simulation.
         inferred: Only from our gateway: it inferred the message from what the nodes of a real cluster report.
+        resent: Only from our gateway: the metrics were published before the timestamp.
     """
 
     type: str
@@ -806,6 +807,7 @@ class DecodedFrame(Struct, frozen=True, gc=False):
     unread: tuple[str, ...] = ()
     simulated: bool = False
     inferred: bool = False
+    resent: bool = False
 
 
 class Envelope(Struct, frozen=True, gc=False, kw_only=True):
@@ -818,6 +820,7 @@ class Envelope(Struct, frozen=True, gc=False, kw_only=True):
         prev: The `seq` of the previous message for this client, which reveals lost messages.
         simulated: The message is about a simulated cluster.
         inferred: The gateway has inferred the message; the node did not send it.
+        resent: The metrics were published earlier, and are sent again for a client that has missed them.
     """
 
     timestamp: str = ""
@@ -826,3 +829,4 @@ class Envelope(Struct, frozen=True, gc=False, kw_only=True):
     prev: BoundedInt | None = None
     simulated: bool = False
     inferred: bool = False
+    resent: bool = False

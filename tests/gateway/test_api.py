@@ -277,7 +277,10 @@ async def test_client_that_connects_or_subscribes_later_gets_the_present_metrics
             gateway.publish("error", {"error": "the change is through"})
             await received(connected, "error")
             await connected.send_str(subscribe_frame(ALL_TOPICS))
-            assert (await received(connected, "custom_metrics"))["data"] == {"a": gauge(4), "c": gauge(3)}
+            present = await received(connected, "custom_metrics")
+            assert (present["data"], present["resent"]) == ({"a": gauge(4), "c": gauge(3)}, True)
+            gateway.publish("custom_metrics", {"a": gauge(5)})
+            assert "resent" not in await received(connected, "custom_metrics")
 
 
 async def test_each_labelled_series_has_its_last_value_after_a_burst(
