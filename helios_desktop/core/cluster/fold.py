@@ -167,7 +167,7 @@ def _count(
     is_other_node = before.report.status is not None and after.node not in (None, before.node)
     if is_other_node and after.capabilities.has_topics:
         after = replace(after, is_balanced=True, commit_sample=None, interval_means={}, latency_levels={})
-    after = sample_reported(before, after, observation.received_ns)
+    after = sample_reported(before, after, reading.frame, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
 

@@ -81,10 +81,34 @@ class RateSample(Struct, frozen=True, gc=False):
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """The value of a counter at `at_ns`, from which its next rate is computed."""
+    """The value of a counter at `at_ns`, from which its next rate is computed. `delay_ns` is as in `SenderClock`."""
 
     at_ns: EpochNs
     value: int | float
+    delay_ns: DurationNs = 0
+
+    @property
+    def sent_ns(self) -> EpochNs:
+        """When the value would have arrived if all messages took equally long."""
+        return self.at_ns - self.delay_ns
+
+
+class SenderClock(Struct, frozen=True, gc=False):
+    """How the timestamps of one kind of message relate to their arrival. See `next_clock`.
+
+    Attributes:
+        delay_ns: How much longer than the first message the last one took. It can be negative.
+        timestamp_us: The last timestamp, in microseconds since the Unix epoch.
+        earliest_ns: The earliest arrival, with that delay, of a message that was sent exactly at the timestamp.
+        latest_ns: The latest such arrival; 0 before the first timestamp. The two differ only with whole seconds.
+        advanced_ns: When the timestamp last grew; 0 if it has not since the start or a jump.
+    """
+
+    delay_ns: DurationNs = 0
+    timestamp_us: int = 0
+    earliest_ns: EpochNs = 0
+    latest_ns: EpochNs = 0
+    advanced_ns: EpochNs = 0
 
 
 class MessageCounters(Struct, frozen=True, gc=False):
@@ -223,12 +247,14 @@ class LatencyLevel(Struct, frozen=True, gc=False):
         last_ns: When the last value arrived; 0 before the first.
         has_totals: True if the server reports averages since its start. The values are then the computed
             means between two messages (`IntervalMean`). Otherwise, they are as reported.
+        intervals_ns: The time before each of `usual_ms`. Earlier versions did not store it.
     """
 
     usual_ms: tuple[float, ...] = ()
     rise: LatencyRise | None = None
     last_ns: EpochNs = 0
     has_totals: bool = False
+    intervals_ns: tuple[DurationNs, ...] = ()
 
 
 class ObserverState(Struct, frozen=True, gc=False):
@@ -254,6 +280,11 @@ class ObserverState(Struct, frozen=True, gc=False):
     """The REST response that said that Raft is not enabled. A status or the end of the connection clears it."""
     other_cluster: Sourced[str] | None = None
     """The id of the server's cluster, if the other servers have another id. `report` then has no status."""
+    status_clock: SenderClock = SenderClock()
+    metrics_clock: SenderClock = SenderClock()
+    """Each kind of message has its own clock, because a server may write their timestamps in different ways."""
+    resent_ns: EpochNs = 0
+    """When our gateway last sent the present metrics again, whose age is unknown; 0 for never."""
     commit_sample: CounterSample | None = None
     """The commit index from which the next rate of commits is computed."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})

@@ -290,7 +290,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
         title=definition.title,
         worst=definition.value_text(worst),
         word="lowest" if definition.is_low_bad else "peak",
-        usual=UNKNOWN if usual is None else definition.usual_text(usual),
+        usual=UNKNOWN if usual is None else definition.usual_text(usual, worst),
         limit=definition.quantity.text(definition.threshold) if math.isfinite(definition.threshold) else "",
         member="all" if len(names) == len(state.members) > 1 else members_text(sorted_names(names)),
         samples=sum(curve.samples for _line, curve in lines),

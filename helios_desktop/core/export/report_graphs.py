@@ -241,10 +241,12 @@ class Curve:
 
     def usual(self, unusual: Sequence[RangeS]) -> float | None:
         """Return the `usual_value` outside of these times."""
-        has_sample = np.isfinite(self._low[self.columns])
+        columns = self.columns
         times_s = self.extremes().times_s[::2]
-        values = self.first[self.columns]
-        return usual_value(Samples(times_s[has_sample], values[has_sample], np.empty(0)), unusual)
+        is_held = np.isfinite(self._held)
+        values = np.where(is_held, self._held, self.first)[columns]
+        is_connected = self._is_connected[columns] & ~is_held[columns]  # a held value counts only for its column
+        return usual_value(Samples(times_s, values, times_s[~is_connected]), unusual)
 
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: RangeS = (0, math.inf)) -> str:
         """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
@@ -423,7 +425,8 @@ def graph(
         reading = GraphReading(definition.value_text(worst_curve.high.max()), extreme="peak")
     if reading.extreme:
         usual = worst_curve.usual(unusual)
-        detail = "" if usual is None else f"usually {definition.usual_text(usual)}"
+        extreme = worst_curve.high.max() if reading.point is None else reading.point[1]
+        detail = "" if usual is None else f"usually {definition.usual_text(usual, extreme)}"
         word = f"{reading.extreme} in the incident" if during else reading.extreme
         reading = reading._replace(detail=detail, extreme=word)
 

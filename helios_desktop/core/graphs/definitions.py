@@ -196,9 +196,14 @@ class GraphDefinition:
             values = np.append(values, self.threshold)
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped, is_log=self.is_log)
 
-    def usual_text(self, value: float) -> str:
-        """Return a usual value with two digits, as the row of a rise in latency has it. A gauge keeps its digits."""
-        return self.value_text(value if self.quantity is GAUGES else two_digits(value))
+    def usual_text(self, value: float, peak: float | None = None) -> str:
+        """Return a usual value with two digits, as the row of a rise in latency has it.
+
+        A gauge keeps its digits, and so does a value that would be rounded to more than the `peak` beside it.
+        """
+        rounded = two_digits(value)
+        passes_peak = peak is not None and value <= peak < rounded
+        return self.value_text(value if self.quantity is GAUGES or passes_peak else rounded)
 
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it is an estimate."""
@@ -568,7 +573,7 @@ def _metric_graph(kind: SeriesKind, name: str, sent_help: str, *, is_distributio
         caption=caption,
         topic=Topic.CUSTOM_METRICS,
         placeholder=lambda _state: (
-            "No data yet: a counter is shown as its increase, which needs two values."
+            "No data yet: a counter is shown as its increase, which needs 5 s of values."
             if kind == "counter"
             else "No data: no value was recorded in this period."
         ),

@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands_between
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
 from helios_desktop.core.graphs.periods import GraphPeriod, sender_at, senders_of, series_keys
+from helios_desktop.core.graphs.rates import Rates, counter_rates
 from helios_desktop.core.graphs.samples import (
     FRESH_S,
     SAME_TIME_S,
@@ -22,7 +23,6 @@ from helios_desktop.core.graphs.samples import (
     Polyline,
     Samples,
     evenly_spread,
-    growth,
     joined,
     last_sample,
     median,
@@ -31,6 +31,7 @@ from helios_desktop.core.graphs.samples import (
     stepped,
     time_ns,
     times_without_data,
+    usual_state,
     usual_value,
     valid_part,
     value_at,
@@ -121,6 +122,7 @@ class ShownLine(NamedTuple):
         points: The downsampled points to draw.
         last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
         has_ended: Whether `last` is no longer a current value.
+        levels: The input of `usual_state`, for a state or a counter.
     """
 
     line: GraphLine
@@ -129,6 +131,7 @@ class ShownLine(NamedTuple):
     points: Polyline
     last: tuple[float, float]
     has_ended: bool
+    levels: Sampled | None
 
 
 class LegendRow(NamedTuple):
@@ -136,7 +139,7 @@ class LegendRow(NamedTuple):
 
     Attributes:
         value: The value at the pointer, or at the end of the range.
-        usual: The median outside of faults and rises.
+        usual: The median over time, outside of faults and rises.
         peak: The highest value in the time range.
         is_leader: Whether the line has no value because its member is the leader.
     """
@@ -251,12 +254,18 @@ class GraphRow:
         """Return the line, or None if nothing of it is in the time range."""
         data = self.data
         samples = samples_of(data.periods, line.key)
-        if line.key.kind == "counter":
-            samples = growth(samples)
-
         start_s = data.scale.since_ns / NS
         end_s = data.scale.until_ns / NS
-        if line.key.is_state:
+
+        levels: Sampled | None = None
+        if line.key.kind == "counter":
+            rates = rates_of(data.periods, line.key, samples)
+            samples = rates.shown
+            levels = rates.covered
+            visible = part_of(rates.sent, start_s, math.nextafter(end_s, math.inf))
+            points = polyline(with_holds(samples, data.now_ns / NS), start_s, end_s, data.scale.width_px)
+        elif line.key.is_state:
+            levels = samples
             visible = valid_part(samples, start_s, end_s + SAME_TIME_S)
             points = polyline(with_holds(visible, data.end_s), start_s, end_s, data.scale.width_px)
         else:
@@ -271,7 +280,7 @@ class GraphRow:
             points = stepped(points)
         current = value_at(samples, data.end_s)
         has_ended = current is None or self.is_off or is_outdated(self.definition, line, data)
-        return ShownLine(line, samples, visible, points, current or last, has_ended)
+        return ShownLine(line, samples, visible, points, current or last, has_ended, levels)
 
     def _placeholder(self) -> str:
         data = self.data
@@ -343,14 +352,6 @@ class GraphRow:
     def _old_reading(self) -> GraphReading:
         """Return the reading if no line has a current value."""
         data = self.data
-        counters = (
-            samples_of(data.periods, trace.line.key) for trace in self.lines if trace.line.key.kind == "counter"
-        )
-        totals = (value_at(counter, data.end_s) for counter in counters)
-        if latest_total := max(filter(None, totals), default=None):
-            age = age_text(round((data.end_s - latest_total[0]) * NS))
-            return GraphReading(detail=f"unchanged for {age}", is_old=True)
-
         ended_lines = [trace for trace in self.read_lines if trace.last[0] <= data.end_s]
         if not ended_lines:
             return GraphReading(detail="no data" if self.lines else "")
@@ -443,7 +444,7 @@ class GraphRow:
             return "average rate" if self.definition.quantity is RATES else "no drop"  # a rate can hide a short stop
         if not self.definition.is_low_bad and extreme < usual:
             return "no rise"  # a peak beside a higher usual value would read like a mistake
-        return f"usually {self.definition.usual_text(usual)}"
+        return f"usually {self.definition.usual_text(usual, extreme)}"
 
     def sample_time(self, at_ns: EpochNs) -> EpochNs:
         """Snap the pointer's time to the worst visible sample near the pointer.
@@ -508,8 +509,14 @@ class GraphRow:
 
     def _usual(self, trace: ShownLine) -> float | None:
         """What the user has zoomed in on is probably not usual, so the time around it counts too."""
-        usual = None if self.data.focus_s else usual_value(trace.visible, self.data.unusual)
-        return usual_value(trace.samples, self.data.unusual) if usual is None else usual
+        data = self.data
+        if trace.levels is None:
+            usual = None if data.focus_s else usual_value(trace.visible, data.unusual)
+            return usual_value(trace.samples, data.unusual) if usual is None else usual
+
+        visible_s = data.scale.since_ns / NS, data.end_s
+        usual = None if data.focus_s else usual_state(trace.levels, visible_s, data.unusual)
+        return usual_state(trace.levels, (-math.inf, data.now_ns / NS), data.unusual) if usual is None else usual
 
 
 def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:
@@ -558,6 +565,11 @@ def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> Sampled:
             since_s = -math.inf if number == 0 else period.since_ns / NS
             parts.append(valid_part(series, since_s, period.until_ns / NS + 4 * SAME_TIME_S))
     return joined(parts, [band.since_ns / NS for band in bands_between(periods)])
+
+
+def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: Sampled) -> Rates:
+    """Return the rates of the counter `key`, given its `samples_of` these periods."""
+    return counter_rates(counter, samples_of(periods, SeriesKey("delay", "", "value", key.observer)))
 
 
 def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:

@@ -18,8 +18,8 @@ from helios_desktop.core.cluster.ingest.present_values import present_metric
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import GraphDefinition, node_name_of
-from helios_desktop.core.graphs.graph import VisibleData, is_outdated, samples_of, whose_text
-from helios_desktop.core.graphs.samples import Array, Point, growth, last_sample, value_at, values_at
+from helios_desktop.core.graphs.graph import VisibleData, is_outdated, rates_of, samples_of, whose_text
+from helios_desktop.core.graphs.samples import Array, Point, last_sample, value_at, values_at
 from helios_desktop.core.model.formatting import (
     rate_text,
     rough_age_text,
@@ -85,15 +85,15 @@ def graph_overview(
         if line.key.is_bound or line.is_total:
             continue
         samples = samples_of(data.periods, line.key)
-        drawn_samples = growth(samples) if line.key.kind == "counter" else samples
-        sparkline = np.fmax(sparkline, _highest(drawn_samples, edges_s))
+        rates = rates_of(data.periods, line.key, samples) if line.key.kind == "counter" else None
+        sparkline = np.fmax(sparkline, _highest(samples if rates is None else rates.shown, edges_s))
 
         point = value_at(samples, at_s)
         if point and line.key.kind == "lag" and data.card_state is not None:
             point = _lag_on_card(line.name, data.card_state)
         if point and (at_ns is not None or not is_outdated(definition, line, data)):
             sent_s, value = point
-            rate_point = value_at(drawn_samples, at_s) if line.key.kind == "counter" else None
+            rate_point = None if rates is None else value_at(rates.sent, at_s)
             rate = rate_point[1] if rate_point else 0
             current_values.append(
                 _LineValue(has_rate=rate_point is not None, rate=rate, value=value, name=line.name, sent_s=sent_s)

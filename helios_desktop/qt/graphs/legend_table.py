@@ -235,7 +235,7 @@ def _texts(placed: PlacedGraph, row: LegendRow) -> list[str]:
         value = definition.value_text(row.value)
 
     placeholder = "" if row.line.is_total else "\N{EN DASH}"
-    usual = placeholder if row.usual is None else definition.usual_text(row.usual)
+    usual = placeholder if row.usual is None else definition.usual_text(row.usual, row.peak)
     peak = placeholder if row.peak is None else definition.value_text(row.peak)
     return [value, usual, peak]
 

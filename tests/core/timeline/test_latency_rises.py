@@ -60,6 +60,15 @@ def test_small_rise_or_unknown_usual_value_has_no_row(averages_ms: list[float]) 
     assert rises(followed(sent(averages_ms).observations)) == []
 
 
+def test_usual_latency_of_a_rise_is_the_median_over_time() -> None:
+    guide = sent([2.5])
+    guide.run(50)
+    for average_ms in (20, 21, 22, 900):
+        send(guide, average_ms)
+    (row,) = rises(followed(guide.observations))
+    assert "usually 2.5 ms" in plain_numbers(row.text)
+
+
 def test_rise_lasts_through_a_checkpoint_but_not_beyond_its_connection() -> None:
     guide = sent([*CALM, 900, 800])
     assert [row.is_lasting for row in rises(followed(guide.observations))] == [True]

@@ -1,5 +1,6 @@
 """The true values of a stream of raw messages. It imports nothing from the product."""
 
+from bisect import bisect_left
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
@@ -47,22 +48,61 @@ def _overdue_s(first_s: float, second_s: float) -> float:
 def metric(log: Log, node: str, name: str) -> list[Value]:
     """Return a gauge, or the total of a counter."""
     sent = (entry for entry in log if entry[1:3] == (node, "custom_metrics") and name in entry.data)
-    return [Value(entry.at_s, entry.data[name]["value"], _end_s(log, entry, "closed", "metrics off")) for entry in sent]
+    events = [entry for entry in log if entry.data is None]  # searching the whole log for each message takes seconds
+    return [
+        Value(entry.at_s, entry.data[name]["value"], _end_s(events, entry, "closed", "metrics off")) for entry in sent
+    ]
+
+
+def _runs(totals: Sequence[Value]) -> list[list[Value]]:
+    """Split a counter at its gaps and resets. Each total ends with the next one."""
+    runs: list[list[Value]] = []
+    for total in totals:
+        if not runs:
+            runs.append([total])
+            continue
+        last = runs[-1][-1]
+        runs[-1][-1] = last._replace(until_s=min(last.until_s, total.at_s))
+        if total.at_s < last.until_s and total.value >= last.value:
+            runs[-1].append(total)
+        else:
+            runs.append([total])
+    return runs
+
+
+def _rate_at(run: Sequence[Value], at_s: float) -> float:
+    """Return the growth per second in the 5 s before a time. Each interval adds its share."""
+    first, last = (bisect_left(run, edge_s, key=lambda total: total.at_s) for edge_s in (at_s - 5, at_s))
+    growth = 0.0
+    for old, new in pairwise(run[max(0, first - 1) : last + 1]):
+        overlap_s = max(0, min(new.at_s, at_s) - max(old.at_s, at_s - 5))
+        growth += (new.value - old.value) * overlap_s / (new.at_s - old.at_s)
+    age_s = at_s - run[0].at_s
+    return growth / (age_s if 4.5 <= age_s < 5 else 5)
 
 
 def rate(log: Log, node: str, name: str) -> list[Value]:
-    """Return the increase of a counter per second. A reset has none, and ends the rate before it."""
-    pairs = list(pairwise(metric(log, node, name)))
-    resets_s = [new.at_s for old, new in pairs if new.value < old.value]
-    return [
-        Value(
-            new.at_s,
-            (new.value - old.value) / (new.at_s - old.at_s),
-            min(new.until_s, _overdue_s(old.at_s, new.at_s), *(at_s for at_s in resets_s if at_s > new.at_s)),
-        )
-        for old, new in pairs
-        if new.at_s < old.until_s and new.value >= old.value
-    ]
+    """Return the rate at each message of a counter. In its first seconds, it has one only before a pause."""
+    rates = []
+    for run in _runs(metric(log, node, name)):
+        for old, new in pairwise(run):
+            overdue_s = _overdue_s(old.at_s, new.at_s)
+            if new.at_s - run[0].at_s >= 4.5 or overdue_s < min(new.until_s, log[-1].at_s):
+                rates.append(Value(new.at_s, _rate_at(run, new.at_s), min(new.until_s, overdue_s)))
+    return rates
+
+
+def quiet_rate(log: Log, node: str, name: str) -> list[Value]:
+    """Return the rate while a message of a counter is overdue: that of the next message, or else 0."""
+    rates = []
+    for run in _runs(metric(log, node, name)):
+        previous_s = float("-inf")
+        for total in run:
+            overdue_s = _overdue_s(previous_s, total.at_s)
+            if overdue_s < total.until_s:
+                rates.append(Value(overdue_s, 0 if total is run[-1] else _rate_at(run, total.until_s), total.until_s))
+            previous_s = total.at_s
+    return rates
 
 
 def mean_latency(log: Log) -> list[Value]:

@@ -56,6 +56,12 @@ def true_lines(log: Log, graph: str) -> dict[str, list[Value]]:
     return {node: compute(log, node, graph.rpartition(":")[2]) for node in NODES}
 
 
+def true_value(log: Log, graph: str, name: str, at_s: float) -> float | None:
+    if "counter" in graph:
+        return value_at(reference.rate(log, name, "requests") + reference.quiet_rate(log, name, "requests"), at_s)
+    return value_at(true_lines(log, graph)[name], at_s)
+
+
 def deliver(fake: FakeCluster, log: Log, until_s: int) -> None:
     """Let the monitor receive the entries up to a whole second, with a tick per second."""
     ticks = [Entry(second, "", "tick") for second in range(until_s + 1)]
@@ -113,8 +119,10 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
         rows = {name: (number(value), number(peak)) for name, value, _usual, peak in texts if table.isVisible()}
         for name, values in true_lines(log, graph).items():
             value, peak = rows.get(name, (None, None))
-            assert value == shown_as(value_at(values, at_s), graph), (graph, name, at_s)
+            assert value == shown_as(true_value(log, graph, name, at_s), graph), (graph, name, at_s)
             true_peak = max((sent.value for sent in values if sent.at_s <= end_s), default=None)
+            if true_peak is None and "counter" in graph and name in rows:
+                true_peak = 0  # it has only been quiet
             assert not table.isVisible() or peak == shown_as(true_peak, graph), (graph, name)
 
 
@@ -125,10 +133,14 @@ def check_pointer(window: MainWindow, log: Log, at_s: float) -> None:
         shown = {found[1]: number(words[found.end() :]) for found in re.finditer(r"(mean|node\d): ", words)}
         pointed_s = ((charts.pointed_ns or 0) - START_S * NS) / NS
         assert abs(pointed_s - at_s) <= 5 * charts.scale.span_ns / NS / charts.scale.width_px
-        for name, values in true_lines(log, graph).items():
+        for name in true_lines(log, graph):
             # The three servers are told one after the other that a subscription ends.
             if not any(entry.type == "metrics off" and abs(entry.at_s - pointed_s) < 1 for entry in log):
-                assert shown.get(name) == shown_as(value_at(values, pointed_s), graph), (graph, name, pointed_s)
+                assert shown.get(name) == shown_as(true_value(log, graph, name, pointed_s), graph), (
+                    graph,
+                    name,
+                    pointed_s,
+                )
     user.point(window.panels.header.cluster)
 
 
@@ -167,7 +179,7 @@ async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequen
         await settled(window)
         check_cards(window, log, at_s)
         check_list(window, log, at_s)
-        check_legends(window, log, at_s, end_s)
+        check_legends(window, [entry for entry in log if entry.at_s <= end_s], at_s, end_s)
 
     async def check_past() -> None:
         await settled(window)

@@ -6,6 +6,7 @@ from itertools import islice
 from typing import Final
 
 from helios_desktop.core.cluster.history.series import (
+    MAX_VALID_S,
     MEAN_VALID_S,
     METRIC_KINDS,
     SeriesKey,
@@ -13,7 +14,12 @@ from helios_desktop.core.cluster.history.series import (
     valid_for_s,
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore
-from helios_desktop.core.cluster.ingest.present_values import metrics_valid_since_ns, present_metric, present_metrics
+from helios_desktop.core.cluster.ingest.present_values import (
+    SentMetric,
+    metrics_valid_since_ns,
+    present_metric,
+    present_metrics,
+)
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_protocol.timestamps import NS
 
@@ -21,6 +27,7 @@ MAX_NAMES: Final = 64
 """This many metrics have a history at a time, each with all its nodes."""
 _MAX_LINES: Final = 7 * MAX_NAMES
 """A cluster of more than seven nodes gets fewer names."""
+_RESENT: Final = " resent"
 
 
 def history_limit(state: ClusterState) -> int:
@@ -98,6 +105,8 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
     table = observer.report.metrics
     if table is None:
         return
+    if "counter" in kinds.values():
+        _add_delay(store, state, observer, table.at_ns)
     for name, kind in kinds.items():
         key = SeriesKey(kind, name, "value", observer.name)
         value = metrics[name].value
@@ -105,8 +114,37 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
         history = store.get(key)
         if history is not None and history.last_s == at_ns / NS and history.values[-1] == value:
             history.resume()
-        elif not observer.connection.is_catching_up:  # the gateway repeats old values after a reconnect
+        elif observer.connection.is_catching_up:
+            continue  # the gateway repeats old values after a reconnect
+        elif kind == "counter":
+            _add_total(store, state, observer, key, SentMetric(metrics[name], at_ns))
+        else:
             store.append(key, value, state, observer, at_ns, valid_s=math.inf)
+
+
+def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
+    """Keep one delay for all counters of a server, and only when it changes, so that it takes little room."""
+    key = SeriesKey("delay", "", "value", observer.name)
+    delay_s = round(observer.metrics_clock.delay_ns / NS, 3)
+    history = store.get(key)
+    if history is None or history.values[-1] != delay_s:
+        store.append(key, delay_s, state, observer, at_ns, valid_s=math.inf)
+
+
+def _add_total(
+    store: SeriesStore, state: ClusterState, observer: ObserverState, key: SeriesKey, total: SentMetric
+) -> None:
+    """Add a sample of a counter. A total that was sent again has an unknown age, so it gets a segment of its own."""
+    is_resent = total.at_ns == observer.resent_ns
+    history = store.get(key)
+    if history is not None and history.is_lasting:
+        if is_resent and history.values[-1] == total.metric.value:
+            return
+        # After a long pause, the age no longer matters, and the first error of the day must have its rate.
+        if total.at_ns / NS - history.last_s > MAX_VALID_S:
+            history.origin = history.origin.removesuffix(_RESENT)
+    source = _RESENT if is_resent else ""
+    store.append(key, total.metric.value, state, observer, total.at_ns, source=source, valid_s=math.inf)
 
 
 def _drop_oldest(store: SeriesStore, names: set[str], limit: int) -> None:

@@ -215,7 +215,7 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
         return
 
     commits = last.value - first.value
-    passed_ns = last.at_ns - first.at_ns
+    passed_ns = last.sent_ns - first.sent_ns
     longest_ns = 3 * max(STATUS_PERIOD_NS, after.capabilities.status_period_ns, _last_interval_ns(before))
     # The index falls if the node restarted.
     if commits < 0 or not is_rate_interval(after, passed_ns) or passed_ns > longest_ns:
@@ -224,7 +224,10 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     # A leader finds all that was committed in one step (Raft paper §8). Below that, it has begun a new log.
     reached_index = last.value if after.report.has_role(Role.LEADER) else math.inf
     is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached_index
-    if is_behind or (commits > 0 and _has_rejoined(before, after)):
+    # The commit index is not persistent: after a restart, it is 0 or that of a snapshot until there is a leader.
+    is_starting = first.value == 0 or all(status.has_leader is False for status in before.report.statuses)
+    is_learning = is_starting or _has_rejoined(before, after)
+    if is_behind or (commits > 0 and is_learning):
         return
 
     key = SeriesKey("commit_rate", "", "value")

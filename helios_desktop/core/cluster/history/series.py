@@ -51,6 +51,7 @@ SeriesKind = Literal[
     "measured",
     _MetricKind,
     "sender",
+    "delay",
     "held",
     "messages",
 ]
@@ -79,7 +80,7 @@ class SeriesKey(Struct, frozen=True, order=True):
             graphs show how fast a counter grows. "measured" is the graph of a rule. "rpc_range" has the `RANGE_STATS`
             in milliseconds, from a server without percentiles; "interval mean" is added while "avg" is proved to be a
             total. "mean" is `Metric.mean` of a histogram. "sender" holds while the node `name` is the one
-            that sends the "rpc_range" series.
+            that sends the "rpc_range" series. "delay" is `SenderClock.delay_ns` of the custom metrics, in seconds.
         name: The kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or "".
         stat: The statistic, such as "p99"; "value" if there is only one.
         observer: The server that reported the values; "" if they come from the cluster's leader, whichever node that

@@ -108,7 +108,7 @@ class SeriesStore:
             state: Has the gaps and the subscriptions.
             observer: The server that reported the value; None for a value of the merged view.
             at_ns: When its message arrived.
-            source: Who measured the value, if that can change.
+            source: Where the value comes from, if that can change. A change begins a new segment.
             valid_s: As for `Series.append`.
         """
         off_ns = last_off_ns(state, TOPICS.get(key.kind))
@@ -137,7 +137,7 @@ class SeriesStore:
                 interrupted_ns = max(off_ns, leader_series.last_s * NS)
         is_after_gap = interrupted_ns > series.last_s * NS or _has_gap(state, observer, series)
 
-        origin = source if observer is None else origin_of(observer)
+        origin = source if observer is None else origin_of(observer) + source
         series.append(at_ns / NS, value, origin=origin, is_after_gap=is_after_gap, valid_s=valid_s)
 
 

@@ -10,8 +10,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.interval_means import next_mean
 from helios_desktop.core.cluster.ingest.present_values import present_latency, stats_by_rpc
+from helios_desktop.core.cluster.ingest.sender_clock import next_clock
 from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_protocol.messages import DecodedFrame
 from helios_protocol.timestamps import EpochNs
 
 _TOGETHER_NS: Final = STATUS_PERIOD_NS // 10
@@ -26,15 +28,23 @@ def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
     return passed_ns >= observer.capabilities.status_period_ns // 2
 
 
-def sample_reported(before: ObserverState, after: ObserverState, now_ns: EpochNs) -> ObserverState:
-    """Return `after` with updated samples of the commit index and the latency, for rates and means.
+def sample_reported(
+    before: ObserverState, after: ObserverState, frame: DecodedFrame | None, now_ns: EpochNs
+) -> ObserverState:
+    """Return `after` with updated clocks, and samples of the commit index and the latency, for rates and means.
 
     Args:
         before: The observer before the observation.
         after: The observer with the new report. Only the parts that the observation replaced are sampled.
+        frame: The message, if the observation is one.
         now_ns: When the observation was received.
     """
+    if frame is not None and after.report.metrics is not before.report.metrics:
+        clock = next_clock(after.metrics_clock, frame.timestamp, now_ns)
+        after = replace(after, metrics_clock=clock, resent_ns=now_ns if frame.resent else after.resent_ns)
     if after.report.status is not before.report.status:
+        if frame is not None:
+            after = replace(after, status_clock=next_clock(after.status_clock, frame.timestamp, now_ns))
         after = _sample_commits(before, after, now_ns)
     if after.report.latency is not before.report.latency:
         after = _sample_latency(before, after, now_ns)
@@ -54,9 +64,11 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
         and previous.observation.epoch == after.connection.epoch
         and now_ns - previous.at_ns >= _TOGETHER_NS
     )
-    if is_steady and last is not None and index >= last.value and not is_rate_interval(after, now_ns - last.at_ns):
-        return after
-    return replace(after, commit_sample=CounterSample(now_ns, index))
+    sample = CounterSample(now_ns, index, after.status_clock.delay_ns)
+    is_too_soon = (
+        last is not None and index >= last.value and not is_rate_interval(after, sample.sent_ns - last.sent_ns)
+    )
+    return after if is_steady and is_too_soon else replace(after, commit_sample=sample)
 
 
 def _sample_latency(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:

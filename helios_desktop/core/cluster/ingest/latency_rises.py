@@ -4,8 +4,9 @@ A rise need not do harm, and an average does not say which follower is slow. A r
 blames nobody, and is neither an incident nor an alert.
 """
 
+from bisect import bisect_right
 from collections.abc import Iterator
-from statistics import median
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 from msgspec.structs import replace
@@ -14,7 +15,7 @@ from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.ingest.present_values import present_latency, stats_by_rpc
 from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 from helios_desktop.core.model.report import Contact, MemberReport, Role
 from helios_protocol.messages import Latency
 from helios_protocol.timestamps import NS
@@ -29,6 +30,8 @@ _ABSENT_NS: Final = 30 * NS
 """A rise ends if later messages have had no value for its peer or kind of RPC for this long."""
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
+_MAX_INTERVAL_NS: Final = 60 * NS
+"""A value counts for at most this long, since its server may have been away or a follower in between."""
 _MAX_LEVELS: Final = 32
 """A server can invent a new peer or kind of RPC with each message."""
 
@@ -137,9 +140,13 @@ def _next_level(
     rise = level.rise
     if rise is None:
         min_values = 1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES
-        usual_ms = median(level.usual_ms) if len(level.usual_ms) >= min_values else None
+        interval_ns = min(max(1, now_ns - level.last_ns), _MAX_INTERVAL_NS) if level.last_ns else STATUS_PERIOD_NS
+        unknown_ns = (STATUS_PERIOD_NS,) * (len(level.usual_ms) - len(level.intervals_ns))
+        intervals_ns = (*unknown_ns, *level.intervals_ns, interval_ns)
+        usual_ms = _median_over_time(level, intervals_ns) if len(level.usual_ms) >= min_values else None
         if usual_ms is None or value_ms < _threshold_ms(usual_ms):
-            return replace(level, usual_ms=(*level.usual_ms, value_ms)[-_KEPT_VALUES:]), None
+            values_ms = (*level.usual_ms, value_ms)
+            return replace(level, usual_ms=values_ms[-_KEPT_VALUES:], intervals_ns=intervals_ns[-_KEPT_VALUES:]), None
         rise = LatencyRise(
             node_id=node,
             rpc=measurement.rpc,
@@ -155,6 +162,15 @@ def _next_level(
 
     rise = replace(rise, peak_ms=value_ms)
     return replace(level, rise=rise), rise
+
+
+def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> float:
+    """Return the usual latency, given the time before each value and the time after the last."""
+    # A mean is about the time before its message, but a reported average holds until the next one.
+    durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]
+    ranking = sorted(zip(level.usual_ms, durations_ns, strict=True))
+    ends_ns = list(accumulate(duration_ns for _value_ms, duration_ns in ranking))
+    return ranking[bisect_right(ends_ns, ends_ns[-1] // 2)][0]
 
 
 def _threshold_ms(usual_ms: float) -> float:

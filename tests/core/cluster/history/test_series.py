@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.history.metric_history import MAX_NAMES
 from helios_desktop.core.cluster.history.series import ALL_RPCS, CAPACITY, Series, SeriesKey, SeriesTail
 from helios_desktop.core.cluster.history.series_store import SeriesStore, new_samples, restore_series, split_samples
 from helios_desktop.core.cluster.history.trends import longest_gap_s
-from helios_desktop.core.graphs.samples import growth
+from helios_desktop.core.graphs.rates import counter_rates
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
@@ -383,7 +383,7 @@ def test_counter_has_no_peak_when_its_node_is_back() -> None:
     observed = driver.series.get(SeriesKey("counter", "seconds", "value", "node1"))
     assert observed is not None
     assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
-    assert growth(observed).values.tolist() == [20, 20, 20]
+    assert counter_rates(observed, Series()).sent.values.tolist() == [20, 20, 20]
 
 
 def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:

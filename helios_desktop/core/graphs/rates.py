@@ -1,0 +1,99 @@
+"""The rate of a counter: its growth in the last seconds by the sender's clock, taken as even between two messages."""
+
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from helios_desktop.core.cluster.history.series import MAX_VALID_S, MIN_VALID_S, VALID_INTERVALS, Sampled
+from helios_desktop.core.graphs.samples import SAME_TIME_S, Array, Samples, follows_gap, held_until_s
+
+_WINDOW_S: Final = 5.0
+_MIN_WINDOW_S: Final = 4.5
+"""A shorter time would magnify the error of a timestamp. Two messages that are due 5 s apart must be enough."""
+
+
+class Rates(NamedTuple):
+    """The growth of a counter per second. There is none across a gap, or across a fall, which is a reset.
+
+    Attributes:
+        sent: The rate at each message, which holds until the next message is overdue.
+        shown: `sent`, and the quiet times after that. These have the rate of the message that ends them, or else 0.
+        covered: Each rate as a state that holds in the interval before its message, and 0 after a last, overdue one.
+    """
+
+    sent: Samples
+    shown: Samples
+    covered: Samples
+
+
+def counter_rates(counter: Sampled, delays: Sampled) -> Rates:
+    """Return the rates of a counter, at the times at which its messages arrived.
+
+    Args:
+        counter: The totals.
+        delays: The "delay" series of its server. It is empty in the recordings of earlier versions.
+    """
+    counter, sent_s = _with_sent_times(counter, delays)
+    times_s = counter.times_s
+    totals = counter.values
+    if not len(times_s):
+        return Rates(counter, counter, counter)
+
+    # A run is a sequence of samples without a gap or a reset.
+    begins_run = follows_gap(counter) | (np.diff(totals, prepend=np.inf) < 0)
+    ends_run = np.append(begins_run[1:], True)
+    run_starts = np.flatnonzero(begins_run)[np.cumsum(begins_run) - 1]
+
+    periods_s = np.where(begins_run, np.inf, np.diff(sent_s, prepend=0))
+    valid_s = np.clip(VALID_INTERVALS * periods_s, MIN_VALID_S, MAX_VALID_S)
+    ends_s = held_until_s(counter)
+    overdue_s = np.minimum(times_s + valid_s, ends_s)
+    is_quiet = overdue_s < ends_s
+
+    windows_s = np.minimum(_WINDOW_S, sent_s - sent_s[run_starts])
+    bases = np.where(windows_s < _WINDOW_S, totals[run_starts], np.interp(sent_s - _WINDOW_S, sent_s, totals))
+    is_full = windows_s >= _MIN_WINDOW_S
+    rates = np.maximum(0, totals - bases) / np.where(is_full, windows_s, _WINDOW_S)
+    # A counter of errors can begin with a short burst, which no later window would cover.
+    ends_burst = is_quiet & ~begins_run & (np.diff(sent_s, append=np.inf) > valid_s)
+    rates[~(is_full | ends_burst)] = np.nan
+
+    next_rates = np.append(rates[1:], np.nan)
+    next_rates[ends_run & is_quiet] = 0
+    quiet_rates = np.where(is_quiet, next_rates, np.nan)
+    return Rates(
+        sent=_steps(times_s, overdue_s, rates),
+        shown=_steps(_in_turns(times_s, overdue_s), _in_turns(overdue_s, ends_s), _in_turns(rates, quiet_rates)),
+        covered=_steps(times_s, ends_s, next_rates),
+    )
+
+
+def _with_sent_times(counter: Sampled, delays: Sampled) -> tuple[Samples, Array]:
+    """Return the samples whose time by the sender's clock is known, and those times, which never fall."""
+    sent_s = counter.times_s
+    if len(delays.times_s):
+        last_changes = np.searchsorted(delays.times_s, sent_s + SAME_TIME_S, side="right") - 1
+        sent_s = sent_s - delays.values[np.maximum(0, last_changes)]
+
+    # A later timestamp can prove that a message without a usable one was late.
+    is_in_order = sent_s == np.minimum.accumulate(sent_s[::-1])[::-1]
+    samples = Samples(counter.times_s[is_in_order], counter.values[is_in_order], counter.breaks_s, counter.ends_s)
+    return samples, sent_s[is_in_order]
+
+
+def _in_turns(first: Array, second: Array) -> Array:
+    return np.column_stack((first, second)).ravel()
+
+
+def _steps(starts_s: Array, ends_s: Array, values: Array) -> Samples:
+    """Return values that each hold from their start to their end. NaN is a gap."""
+    is_known = ~np.isnan(values)
+    starts_s = starts_s[is_known]
+    ends_s = ends_s[is_known]
+    precedes_gap = ends_s != np.append(starts_s[1:], np.nan)
+    return Samples(
+        times_s=starts_s,
+        values=values[is_known],
+        breaks_s=starts_s[1:][precedes_gap[:-1]],
+        ends_s=dict(zip(starts_s[precedes_gap].tolist(), ends_s[precedes_gap].tolist(), strict=True)),
+    )
