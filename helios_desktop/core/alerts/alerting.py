@@ -70,11 +70,12 @@ class ClusterAlerting:
 
         None stops the checks. The existing alerts are kept.
         """
+        if source is not None:
+            self._saved_id = source.config.saved_id  # a cluster keeps its monitor when it is saved
         if source is not self.source:
             self.stop()
             self.source = source
             if source is not None:
-                self._saved_id = source.config.saved_id
                 self._remove_listener = source.listen(self._on_observation)
 
     def stop(self) -> None:

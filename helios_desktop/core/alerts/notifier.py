@@ -105,6 +105,7 @@ class Notifier:
         self._is_saved = asyncio.Event()
         self._is_saved.set()
         self._has_file = False
+        self._last_saved_path = path
         self._save_problem = ""
 
     # The state of delivery
@@ -249,6 +250,15 @@ class Notifier:
 
     # Saving and delivering
 
+    def move(self, path: Path | None) -> None:
+        """Keep the notification log in the file `path` from now on, together with what that file already has."""
+        if path is None or path == self._path:
+            return
+        self._path = path
+        self._entries = notification_log.merged(self._entries, _read(path))
+        self._is_saved.clear()
+        self._is_changed.set()
+
     async def run(self) -> None:
         """Save the notification log and deliver the due notifications until cancelled. Run this as a background task.
 
@@ -277,13 +287,17 @@ class Notifier:
 
     async def _save(self) -> None:
         problem = ""
-        if self._path is not None and (self._entries or self._has_file):
+        path = self._path
+        if path is not None and (self._entries or self._has_file):
             try:
-                await in_thread(partial(_write, self._path, self._entries))
+                await in_thread(partial(_write, path, self._entries))
+                if self._last_saved_path is not None and self._last_saved_path != path:
+                    self._last_saved_path.unlink(missing_ok=True)
+                self._last_saved_path = path
             except OSError as error:
                 problem = f"Cannot store which alerts were sent: {error.strerror or error}."
                 if problem != self._save_problem:
-                    _log.error("%s: %s After a restart, their resolutions may not be sent.", self._path, problem)
+                    _log.error("%s: %s After a restart, their resolutions may not be sent.", path, problem)
         self._save_problem = problem
 
     async def _deliver_all(self, channel: AlertChannel) -> None:

@@ -128,6 +128,7 @@ class Alerting(QObject):
             if cluster.key != open_cluster.key:
                 self._mutes.move(cluster.key, open_cluster.key)
                 cluster.key = open_cluster.key
+            cluster.alerting.notifier.move(notification_log_of(open_cluster.config, self._folder))
             cluster.alerting.follow(open_cluster.monitor)
             if self._tasks is not None and cluster.delivery is None:
                 cluster.delivery = self._tasks.start(cluster.alerting.notifier.run(), "notifier")

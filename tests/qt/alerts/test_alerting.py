@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AbstractAsyncContextManager
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -120,6 +121,18 @@ def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(driver: AlertsDri
     asyncio.run(driver.fleet.close(opened))
     assert closed == [opened]
     assert driver.alerting.all == ()
+
+
+def test_cluster_that_is_saved_while_open_follows_its_own_settings(driver: AlertsDriver, live: FakeCluster) -> None:
+    opened = driver.open(live)
+    opened.config = replace(opened.config, saved_id="orders")
+    live.monitor.rename(opened.config)
+    add_to_fleet(driver.fleet, opened)
+
+    driver.want(AlertSettings(clusters={"orders": frozenset()}))
+    lose_leader(live)
+    wait(5, live)
+    assert driver.kinds == []
 
 
 def test_gateways_that_are_lost_together_are_shown_once(driver: AlertsDriver, live: FakeCluster) -> None:

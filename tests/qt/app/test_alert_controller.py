@@ -12,8 +12,11 @@ import pytest
 from PySide6.QtWidgets import QApplication, QLabel
 
 from helios_desktop.core.alerts.mutes import Mutes
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.recorded import notification_log_of
 from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.alert_controller import AlertController
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
@@ -171,3 +174,22 @@ async def test_mute_survives_an_edit_and_a_click_ends_it(
     wait(1, live)
     assert len(notifications) == 1
     assert window.panels.header.unmute.isHidden()
+
+
+@pytest.mark.parametrize("saved_id", ["", "prod"])
+async def test_log_of_sent_alerts_follows_an_edit(driver: WindowDriver, live: FakeCluster, saved_id: str) -> None:
+    program = driver.program
+    driver.host.settings.put(("alerts", "command"), shlex.join([sys.executable, "-c", ""]))
+    opened = open_cluster(live.monitor)
+    opened.config = ClusterConfig("old", (parse_address("http://old:8080"),), Credentials())
+    add_to_fleet(program.fleet, opened)
+    lose_leader(live)
+    wait(5, live)
+
+    def logs_with_alert() -> list[Path]:
+        return [path for path in program.journals.glob("alerts/*.json") if b"node1 is down" in path.read_bytes()]
+
+    await until(logs_with_alert)
+    opened.config = replace(opened.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
+    add_to_fleet(program.fleet, opened)
+    await until(lambda: logs_with_alert() == [notification_log_of(opened.config, program.journals)])
