@@ -114,13 +114,15 @@ class Header(QFrame):
         self.subscriptions = SubscriptionsButton(view)
 
         # The row below it
-        self.heading = Heading()
         self.turn_on = ToolButton("Turn on", kind="filled")
         self.wait = make_label(kind="faint")
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
         self.sign_in = ToolButton("Sign in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
+        # These are in the first line, because the advice about a connection needs the whole second one.
+        self._connection_controls = (self.wait, self.reconnect, self.sign_in, self.edit)
+        self.heading = Heading(*self._connection_controls)
         self._demo_buttons: tuple[ToolButton, ...] = ()
 
         self._build()
@@ -192,9 +194,9 @@ class Header(QFrame):
         elif source.state.is_disconnected:
             health = ClusterHealth(headline=headline.text, detail=headline.sentence)
 
+        self._show_actions(health, problem)
         self._show_headline(headline, health)
         self._show_bar()
-        self._show_actions(health, problem)
 
     def _show_headline(self, headline: Headline, health: ClusterHealth) -> None:
         view = self._view
@@ -410,7 +412,7 @@ class Header(QFrame):
         self._bar.setLayout(hbox(*titles, *controls, gap=PADDING, margins=margins, grows=self.domain))
 
         headline_row = QWidget()
-        actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in, self.edit)
+        actions = (self.turn_on, self.why)
         self._headline_layout = hbox(self.heading, *actions, margins=(MARGIN, 0, MARGIN, 4), grows=self.heading)
         headline_row.setLayout(self._headline_layout)
 
@@ -420,7 +422,7 @@ class Header(QFrame):
             button.allow_shrinking()
 
         show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
-        for action in (self.unmute, *actions):
+        for action in (self.unmute, *actions, *self._connection_controls):
             action.hide()
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))

@@ -31,10 +31,15 @@ class Headline(NamedTuple):
 
 
 class Heading(QWidget):
-    """Shows a `Headline` in two lines. If room is short, the font shrinks and the duration moves to the second line."""
+    """Shows a `Headline` in two lines. If room is short, the font shrinks and the duration moves to the second line.
 
-    def __init__(self) -> None:
+    Args:
+        controls: Widgets for the end of the first line. Call `display` after showing or hiding one.
+    """
+
+    def __init__(self, *controls: QWidget) -> None:
         super().__init__()
+        self._controls = controls
         self._symbol = Symbol()
         self.title = Text("emphasis", MEDIUM)
         self.duration = Text("faint")
@@ -46,7 +51,7 @@ class Heading(QWidget):
             label.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         for part in (self, self.duration):
             part.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-        first = hbox(self._symbol, self.title, self.duration, gap=_GAP, grows=self.duration)
+        first = hbox(self._symbol, self.title, self.duration, *controls, gap=_GAP, grows=self.duration)
         self.setLayout(vbox(first, hbox(self.sentence, self.warning, None), gap=0))
 
     def display(
@@ -65,6 +70,7 @@ class Heading(QWidget):
         text, duration, sentence, warning = headline
         symbol_px = measures.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
+        room -= sum(control.sizeHint().width() + _GAP for control in self._controls if not control.isHidden())
         px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
 
         if duration and measure_text(text + duration, px, MEDIUM) > room:

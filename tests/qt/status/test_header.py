@@ -107,6 +107,18 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
 
 
+def test_buttons_leave_room_for_the_advice_about_a_connection(header: Header, view: ViewContext) -> None:
+    fake = FakeCluster("https://gateway.example.com:8443")
+    fake.phase("gateway.example.com:8443", Phase.BACKOFF, Cause.REFUSED, attempt=4, retry_at_ns=fake.now_ns + 9 * NS)
+    show(view, fake.monitor)
+    QApplication.processEvents()
+
+    sentence = header.heading.sentence
+    assert header.edit.isVisible()
+    assert header.headline.sentence.endswith("is running.")
+    assert sentence.width() >= sentence.sizeHint().width()
+
+
 def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, fake: FakeCluster) -> None:
     for node in ("node1", "node2"):
         fake.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
