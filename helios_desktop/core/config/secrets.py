@@ -128,6 +128,7 @@ class Secrets:
         self._is_prepared = False
         self._has_write_failed = False
         self._memory: dict[tuple[str, SecretKind], str] = {}
+        self._unreadable: set[tuple[str, SecretKind]] = set()
         self._lock = asyncio.Lock()
 
     @property
@@ -161,10 +162,22 @@ class Secrets:
             if secret is not None:
                 return secret
             keyring = await self._prepare()
-            if keyring is None:
-                return None
             name = _name(saved_id, kind)
-            return await self._call(lambda: keyring.get_password(SERVICE, name), None)
+
+            def read() -> tuple[bool, str | None]:
+                return True, None if keyring is None else keyring.get_password(SERVICE, name)
+
+            failure: tuple[bool, str | None] = (False, None)
+            is_read, secret = await self._call(read, failure)
+            if is_read:
+                self._unreadable.discard((saved_id, kind))
+            else:
+                self._unreadable.add((saved_id, kind))
+            return secret
+
+    def has_read_failed(self, saved_id: str) -> bool:
+        """Return whether the keyring may have a secret of this cluster that the last `get` could not read."""
+        return any((saved_id, kind) in self._unreadable for kind in KINDS)
 
     async def set(self, saved_id: str, kind: SecretKind, secret: str) -> None:
         """Save a secret in the keyring, or in memory if that fails. `is_persistent` then says which.

@@ -5,6 +5,7 @@ from collections.abc import Callable, Coroutine, Iterable
 from contextlib import AbstractAsyncContextManager
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
@@ -32,6 +33,7 @@ class OpenCluster:
         is_dead: An error has ended the cluster's task. Opening the cluster again starts a new task.
         config: How to connect at present.
         monitor: What to show; None at first. After an error it is no longer updated.
+        journal: The file into which that monitor began to record, if any. A stopped monitor no longer knows it.
         message: Why there is nothing to show, or nothing new; "" if there is no problem.
         is_ready: Set as soon as there is a monitor or a message.
     """
@@ -39,6 +41,7 @@ class OpenCluster:
     def __init__(self, config: ClusterConfig, demo: DemoAccess | None = None) -> None:
         self.config = config
         self.monitor: Monitor | None = None
+        self.journal: Path | None = None
         self.message = ""
         self.demo = demo
         self.is_ready = asyncio.Event()
@@ -229,9 +232,10 @@ class Fleet:
             if monitor.topics != opened.config.topics:  # they were changed under the monitor that it replaces
                 monitor.subscribe(opened.config.topics)
             monitor.listen_to_topics(keep_topics)
-            if opened.monitor is not None and opened.monitor.recording_path == monitor.recording_path:
+            if opened.monitor is not None and opened.journal == monitor.recording_path:
                 monitor.doubt = opened.monitor.doubt  # the history is still mixed
             opened.monitor = monitor
+            opened.journal = monitor.recording_path
             opened.message = ""
             opened.is_ready.set()
             self._notify()

@@ -25,7 +25,7 @@ from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.question_dialog import Questions
 from helios_desktop.qt.connect.stored_login import StoredLogin
-from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
+from helios_desktop.qt.connect.targets import TargetError, cluster_in_use, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.widgets.dialogs import show_dialog
@@ -178,12 +178,12 @@ class ConnectController:
         """
         for dialog in self._window.findChildren(ConnectDialog):
             dialog.reject()
-        self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)), can_wait=True)
+        self._start(partial(self._sign_in, config), can_wait=True)
 
     def sign_in_again(self) -> None:
         """Ask for new credentials of the shown cluster in the Connect dialog, and connect. Return without waiting."""
         if (monitor := self._navigator.live) is not None:
-            self._start(partial(self._ask_and_connect, self._saved_cluster_of(monitor.config)))
+            self._start(partial(self._sign_in, monitor.config))
 
     def save_as_new(self) -> None:
         """Ask for a name for the shown cluster's addresses, and show them as a new cluster with an empty history."""
@@ -277,6 +277,9 @@ class ConnectController:
         else:
             await self._host.connect(config)
 
+    async def _sign_in(self, config: ClusterConfig) -> None:
+        await self._ask_and_connect(cluster_in_use(self._saved_cluster_of(config), config))
+
     async def _change_gateways(self, cluster: OpenCluster, added: str, dropped: str) -> None:
         config = cluster.shown_config
         old_cluster = self._saved_cluster_of(config)
@@ -286,7 +289,9 @@ class ConnectController:
         new_addresses = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
 
         saved_cluster = replace(old_cluster, addresses=tuple(new_addresses))
-        new_config = make_config(saved_cluster, config.credentials)
+        # Options of the command line stay in use, but are not saved.
+        connection = replace(cluster_in_use(old_cluster, config), addresses=saved_cluster.addresses)
+        new_config = make_config(connection, config.credentials)
         if saved_cluster.id:
             self._host.saved_clusters.save(saved_cluster)
             self._list_saved_clusters()
@@ -351,8 +356,10 @@ class ConnectController:
             await secrets.delete(saved_id, "token")
 
     async def _edit(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> None:
-        login = await self._stored_login(saved_cluster, cluster)
-        answer = await self._run_dialog(saved_cluster, stored_login=login, connects=cluster is not None)
+        in_keyring = await load_credentials(saved_cluster, self._host.secrets) or Credentials(saved_cluster.username)
+        login = self._stored_login(saved_cluster, cluster, in_keyring)
+        connection = saved_cluster if cluster is None else cluster_in_use(saved_cluster, cluster.shown_config)
+        answer = await self._run_dialog(connection, stored_login=login, connects=cluster is not None)
         if not isinstance(answer, Answer):
             return
 
@@ -362,15 +369,16 @@ class ConnectController:
 
         # Only a change is written, because a locked keyring looks like an empty one.
         credentials = answer.config.credentials
-        remembered_id = saved_cluster.id if login.is_remembered else ""
-        has_changed_choice = credentials.has_secret and answer.saved_id != remembered_id
-        if credentials.is_typed or credentials != login.credentials or has_changed_choice:
+        login_to_keep = credentials if answer.saved_id else Credentials(credentials.username)
+        if credentials.is_typed or login_to_keep != in_keyring:
             await self._store_secrets(answer)
 
-    async def _stored_login(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> StoredLogin:
-        in_keyring = await load_credentials(saved_cluster, self._host.secrets) or Credentials(saved_cluster.username)
-        if cluster is None or cluster.shown_config.credentials.is_anonymous:
-            return StoredLogin(in_keyring, [saved_cluster])
+    def _stored_login(
+        self, saved_cluster: SavedCluster, cluster: OpenCluster | None, in_keyring: Credentials
+    ) -> StoredLogin:
+        if cluster is None or not cluster.shown_config.credentials.has_secret:
+            is_locked = self._host.secrets.has_read_failed(saved_cluster.id)
+            return StoredLogin(in_keyring, [saved_cluster], is_locked=is_locked)
 
         config = cluster.shown_config
         is_remembered = in_keyring.has_secret or not saved_cluster.id

@@ -247,7 +247,8 @@ class ConnectDialog(ModalDialog):
             return False
 
         secret = "password" if config.credentials.has_login else "token"
-        question = f"Send the stored {secret} to {', '.join(hosts)}?"
+        article = "the" if config.credentials.has_secret else "any"  # the keyring is locked
+        question = f"Send {article} stored {secret} to {', '.join(hosts)}?"
         box = QMessageBox(QMessageBox.Icon.NoIcon, "Edit connection", question, parent=self)
         box.setTextFormat(Qt.TextFormat.PlainText)
         box.setInformativeText("So far, it was used only for other hosts, or with TLS settings that may be safer.")

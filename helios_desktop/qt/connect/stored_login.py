@@ -19,11 +19,13 @@ class StoredLogin:
         credentials: What the open cluster uses, or else what the keyring has.
         approved: The connection settings with which the user has agreed to send them.
         is_remembered: The initial state of *Remember password*.
+        is_locked: The keyring could not be read, so a later connection may find a secret that `credentials` lack.
     """
 
     credentials: Credentials
     approved: list[SavedCluster]
     is_remembered: bool = True
+    is_locked: bool = False
 
     def credentials_for(self, cluster: SavedCluster) -> Credentials:
         """Return the stored secrets that apply to an edited cluster. Without a username, that is only a token."""
@@ -35,7 +37,8 @@ class StoredLogin:
 
     def unapproved_hosts(self, config: ClusterConfig) -> list[str]:
         """Return the hosts that would get a stored secret for the first time, or with weaker TLS than before."""
-        if config.credentials.is_typed or config.credentials.is_anonymous or self.credentials.is_anonymous:
+        may_send_secret = config.credentials.has_secret or self.is_locked
+        if config.credentials.is_typed or not may_send_secret:
             return []
         return sorted({_host(address) for address in config.addresses if not self._is_approved(address, config.tls)})
 

@@ -5,6 +5,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Literal
 
+from msgspec import structs
+
 from helios_desktop.core.cluster.state import NodeState, ObserverState
 from helios_desktop.core.config.cluster_config import (
     ClusterConfig,
@@ -12,6 +14,7 @@ from helios_desktop.core.config.cluster_config import (
     with_tls,
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.net.address import (
@@ -123,6 +126,23 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
     )
 
 
+def cluster_in_use(saved_cluster: SavedCluster, config: ClusterConfig) -> SavedCluster:
+    """Return a saved cluster with the connection settings of `config`, which options such as `--user` can override."""
+    connection = unsaved_cluster(config)
+    if with_tls(valid_addresses(saved_cluster), config.tls) == config.addresses:
+        connection = structs.replace(connection, addresses=saved_cluster.addresses)  # as the user wrote them
+
+    return structs.replace(
+        connection,
+        id=saved_cluster.id,
+        name=saved_cluster.name,
+        environment=saved_cluster.environment,
+        colour=saved_cluster.colour,
+        username=connection.username or saved_cluster.username,
+        login_path=saved_cluster.login_path,
+    )
+
+
 def valid_addresses(saved_cluster: SavedCluster) -> tuple[Address, ...]:
     """Return the addresses of a saved cluster; empty if they have a mistake."""
     try:
@@ -144,21 +164,29 @@ def plain_text_warning(host: str) -> str:
 def missing_gateways(monitor: Monitor) -> dict[str, str]:
     """Return the members whose gateway the user can add, each with its likely address, or with "".
 
-    There are none while the node of some address is unknown, because it could be any of them.
+    An address that has never named its node can be that of any of them. So there are none while such an address is
+    tried for the first time, or if those that have failed are enough for all of them.
     """
     state = monitor.state
     if monitor.is_relayed or monitor.config.follows_members or state.is_simulated or state.lists_servers:
         return {}
 
     addresses_by_node = {}
+    nameless_count = 0
     for address in monitor.config.addresses:
-        node = state.last_known_node(state.observers.get(address.name) or ObserverState(address.name))
-        if node is None:
+        observer = state.observers.get(address.name) or ObserverState(address.name)
+        if (node := state.last_known_node(observer)) is not None:
+            addresses_by_node[node] = address
+        elif observer.connection.failure is Cause.NONE:
             return {}
-        addresses_by_node[node] = address
+        else:
+            nameless_count += 1
+
+    missing_nodes = [other for other in state.last_known_members if other not in addresses_by_node]
+    if not addresses_by_node or len(missing_nodes) <= nameless_count:
+        return {}
 
     node, address = next(reversed(addresses_by_node.items()))  # a new gateway is most like the one added last
-    missing_nodes = (other for other in state.last_known_members if other not in addresses_by_node)
     return {other: guess_gateway(address, node, state.nodes.get(other) or NodeState(other)) for other in missing_nodes}
 
 

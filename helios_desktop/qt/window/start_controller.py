@@ -1,5 +1,6 @@
 """Handles the user's choices on the start page, and keeps its lists up to date."""
 
+import dataclasses
 import tempfile
 import time
 from collections.abc import Awaitable, Callable
@@ -135,7 +136,9 @@ class StartController:
     async def _remove(self, saved_cluster: SavedCluster) -> None:
         await self._trash.remove(saved_cluster)
         if (cluster := find_saved(self._host.opened, saved_cluster.id)) is not None:
-            self._closed_configs[saved_cluster.id] = cluster.config
+            # What applied only to its first opening must not happen again.
+            config = dataclasses.replace(cluster.config, begins_history=False, past=None, remarks=())
+            self._closed_configs[saved_cluster.id] = config
             await self._host.close(cluster)
 
     async def _undo_removal(self) -> None:

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.qt.alerts.alerting import Alerting
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
@@ -59,11 +60,13 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, keyring: S
         tasks = Tasks()
         session = SessionRestore(program, last)
         host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+        alerting = Alerting(program.fleet, host.settings, program.journals, program.mutes)
         host.window.show()
         tasks.start(session.run(host.window.show_error, restores=True))
         try:
             yield host.window
         finally:
+            alerting.stop()
             await tasks.close()
             await host.shut_down()
             await program.fleet.end()

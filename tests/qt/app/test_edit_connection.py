@@ -1,10 +1,12 @@
 """A change of the connection reaches the server, the window and the keyring at once, and survives a restart."""
 
+import dataclasses
 import ssl
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import trustme
@@ -12,13 +14,16 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QApplication, QMessageBox
 
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.secrets import Keyring, Secrets
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
+from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connect_form import ConnectForm
+from helios_desktop.qt.connect.targets import make_config
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.app.programs import Start, export
 from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
@@ -27,6 +32,9 @@ from tests.support.trust import pem_file, server_tls
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
+
+LOGIN = Credentials(USERNAME, PASSWORD)
+UNREACHABLE = SavedCluster(id="", name="", addresses=("http://127.0.0.1:1",))
 
 
 @pytest.fixture
@@ -285,7 +293,7 @@ async def test_new_host_gets_the_stored_password_only_after_approval(
 
 @pytest.mark.parametrize("name", ["", "orders"])
 async def test_unsaved_cluster_keeps_its_history_at_another_address(start: Start, last: SessionFile, name: str) -> None:
-    leave_open(SavedCluster(id="", name="", addresses=("http://127.0.0.1:1",)), last)
+    leave_open(UNREACHABLE, last)
     async with guide_server() as server:
         server.has_login = False
         async with start() as window:
@@ -314,6 +322,102 @@ async def test_removal_closes_the_cluster_and_undo_opens_it(start: Start, last: 
         click(page.undo)
         await until(lambda: site.server.sockets)
         assert monitor_of(window).recording_path == history
+
+
+async def test_undo_closes_no_other_cluster(host: WindowHost, site: Site) -> None:
+    host.saved_clusters.save(site.cluster)
+    host.settings.saved_clusters_changed.emit()
+    await host.connect(dataclasses.replace(make_config(site.cluster, LOGIN), begins_history=True))
+    await host.connect(make_config(UNREACHABLE, Credentials()))
+
+    page = host.window.start_page
+    choose(host.window, "Cluster", "Manage saved clusters")
+    choose_in(page.menu(page.saved_clusters[0]), "Remove")
+    await until(page.undo.isVisible)
+    click(page.undo)
+    await until(lambda: shows_leader(host.window))
+    assert len(host.opened) == 2
+
+
+@pytest.mark.parametrize("keyring", [Secrets(lambda: Mock(Keyring, get_password=Mock(side_effect=OSError)))])
+async def test_new_host_needs_approval_while_the_keyring_is_locked(start: Start, tmp_path: Path) -> None:
+    cluster = SavedCluster(id="prod", name="prod", addresses=("https://localhost:1",))
+    SavedClusters(tmp_path).save(cluster)
+    async with start() as window:
+        page = window.start_page
+        choose_in(page.menu(page.saved_clusters[0]), "Edit")
+        dialog = await opened(window, ConnectDialog)
+        enter(dialog.form, address="https://127.0.0.1:1")
+        click(dialog.accept_button)
+        box = await opened(dialog, QMessageBox)
+        assert box.text() == "Send any stored token to 127.0.0.1?"
+        answer(dialog, "Cancel")
+
+
+@pytest.fixture
+async def overridden(host: WindowHost, site: Site) -> SavedCluster:
+    """Give a saved cluster that is open with another user and CA, as from the command line."""
+    cluster = replace(site.cluster, username="other", ca_file="")
+    host.saved_clusters.save(cluster)
+    await host.secrets.set("prod", "password", "of the other user")
+    await host.connect(make_config(site.cluster, LOGIN))
+    return cluster
+
+
+@pytest.mark.usefixtures("overridden")
+async def test_form_shows_and_saves_the_options_in_use(host: WindowHost, site: Site) -> None:
+    monitor = monitor_of(host.window)
+    dialog = await edit(host.window)
+    assert dialog.form.username.text() == USERNAME
+    assert dialog.form.ca_file.text() == site.cluster.tls.ca_file
+
+    await accept(host.window, dialog)
+    assert monitor_of(host.window) is monitor
+    assert [cluster.username for cluster in host.saved_clusters.list()] == [USERNAME]
+    assert await host.secrets.get("prod", "password") == PASSWORD
+
+
+async def test_add_keeps_the_options_in_use_without_saving_them(
+    host: WindowHost, site: Site, overridden: SavedCluster
+) -> None:
+    banner = host.window.panels.banner
+    await until(banner.add.isVisible)
+    fill(banner.addresses, "https://127.0.0.1:1")
+    click(banner.add)
+    await until(lambda: len(monitor_of(host.window).config.addresses) == 2)
+    assert monitor_of(host.window).config.tls == site.cluster.tls
+    assert [cluster.tls for cluster in host.saved_clusters.list()] == [overridden.tls]
+
+
+async def test_warning_about_another_cluster_stays_after_an_edit(start: Start, last: SessionFile, site: Site) -> None:
+    leave_open(site.cluster, last)
+    async with start() as window:
+        await until(lambda: shows_leader(window))
+        site.server.status |= {"node_id": "stage1", "leader": "stage1", "peers": ["stage2", "stage3"]}
+        await until(window.panels.banner.save_as_new.isVisible)
+
+        monitor = monitor_of(window)
+        dialog = await edit(window)
+        new_password(site).act(dialog.form)
+        await accept(window, dialog)
+        await until(lambda: monitor_of(window) is not monitor and shows_leader(window))
+        assert window.panels.banner.text.startswith("This may be another cluster")
+
+
+@pytest.mark.parametrize("name", ["", "orders"])
+async def test_mute_survives_another_address_and_a_restart(start: Start, last: SessionFile, name: str) -> None:
+    leave_open(UNREACHABLE, last)
+    async with guide_server() as server:
+        server.has_login = False
+        async with start() as window:
+            await until(lambda: window.view.live)
+            choose(window, "Cluster", "Mute alerts for 1 hour")
+            dialog = await edit(window)
+            enter(dialog.form, address=server.url, name=name)
+            await accept(window, dialog)
+
+        async with start() as window:
+            await until(window.panels.header.unmute.isVisible)
 
 
 def form_cluster(servers: Sequence[GuideServer], term: int) -> None:

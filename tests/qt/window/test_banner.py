@@ -205,13 +205,23 @@ def test_saved_file_can_be_opened_and_has_no_details(qtbot: QtBot, live: FakeClu
 @pytest.mark.parametrize(
     ("addresses", "is_simulated", "asks"), [("a", False, True), ("ab", False, False), ("a", True, False)]
 )
-def test_other_gateways_are_asked_for_only_if_all_addresses_have_named_a_real_node(
+def test_other_gateways_are_asked_for_only_in_a_real_cluster_after_all_addresses_were_tried(
     qtbot: QtBot, addresses: str, is_simulated: bool, asks: bool
 ) -> None:
     fake = FakeCluster(*(f"http://{host}:8080" for host in addresses))
     fake.phase("a:8080", Phase.LIVE)
     status = encode({"type": "status", "data": EXAMPLES["status"], "simulated": is_simulated}).decode()
     fake.see(Observation("a:8080", 1, fake.now_ns, Kind.FRAME, status))
+    assert banner_of(qtbot, fake).add.isVisible() is asks
+
+
+@pytest.mark.parametrize(("dead_hosts", "asks"), [("b", True), ("bc", False)])
+def test_addresses_that_never_answered_count_for_one_member_each(qtbot: QtBot, dead_hosts: str, asks: bool) -> None:
+    fake = FakeCluster("http://a:8080", *(f"http://{host}:8080" for host in dead_hosts))
+    for host in dead_hosts:
+        fake.phase(f"{host}:8080", Phase.BACKOFF, Cause.REFUSED)
+    fake.phase("a:8080", Phase.LIVE)
+    fake.frame("a:8080", "status", EXAMPLES["status"])
     assert banner_of(qtbot, fake).add.isVisible() is asks
 
 
