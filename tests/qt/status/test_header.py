@@ -117,6 +117,7 @@ def test_buttons_leave_room_for_the_advice_about_a_connection(header: Header, vi
     assert header.edit.isVisible()
     assert header.headline.sentence.endswith("is running.")
     assert sentence.width() >= sentence.sizeHint().width()
+    assert header.edit.mapTo(header, header.edit.rect().bottomLeft()).y() <= sentence.mapTo(header, QPoint()).y()
 
 
 def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, fake: FakeCluster) -> None:
