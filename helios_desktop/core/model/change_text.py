@@ -1,6 +1,5 @@
 """Changes as the timeline words them."""
 
-from collections.abc import Sequence
 from typing import Final
 
 from helios_desktop.core.model.event import (
@@ -16,7 +15,7 @@ from helios_desktop.core.model.event import (
     one_line,
     summary,
 )
-from helios_desktop.core.model.event_types import OTHER_CLUSTER
+from helios_desktop.core.model.event_types import EVENT_TYPES, OTHER_CLUSTER
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
 from helios_desktop.core.model.sentences import as_sentence
 from helios_protocol.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
@@ -27,6 +26,8 @@ _ADDED_WORDS: Final = {
     "state_change": "became",
     "peer_change": "was to from the cluster address a voter",
     "error": "reported an",
+    "malformed": "sent an unreadable message",
+    "connection_slow": "messages from arrive late",
     "node_unreachable": "became went down",
     "node_reachable": "was",
     "status_resumed": "reported",
@@ -108,17 +109,10 @@ def subject_of(event: Event) -> str:
     return event.node or event.observer
 
 
-def types_worded_with(phrase: Sequence[str]) -> list[str]:
-    """Return the event types that a search can match by a word that `change_sentence` adds to the event's summary.
-
-    Args:
-        phrase: Search tokens in lower case. A type is returned if any token begins one of its added words.
-    """
-    return [
-        event_type
-        for event_type, words in _ADDED_WORDS.items()
-        if any(word.startswith(token) for word in words.split() for token in phrase)
-    ]
+def is_worded_with(event_type: str, token: str) -> bool:
+    """Return whether a search token begins a word that `change_sentence` can add to the summary of such an event."""
+    words = _ADDED_WORDS.get(event_type, "") if event_type in EVENT_TYPES else "sent the unknown type"
+    return any(word.startswith(token) for word in words.split())
 
 
 def change_sentence(event: Event) -> tuple[str, str]:

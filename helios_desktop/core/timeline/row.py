@@ -174,7 +174,7 @@ class Row(Struct, frozen=True, kw_only=True):
         """Return whether any part of the row's time is in the time range of the filter."""
         return event_filter.overlaps(self.at_ns, math.inf if self.is_lasting else self.until_ns)
 
-    def matches(self, event_filter: EventFilter, matcher: TextMatcher, event: Event | None) -> bool:
+    def matches(self, event_filter: EventFilter, matcher: TextMatcher, event: Event | None, ending: str = "") -> bool:
         """Return whether a filter selects the row, ignoring the time range.
 
         A row with neither nodes nor an event concerns every node.
@@ -183,6 +183,7 @@ class Row(Struct, frozen=True, kw_only=True):
             event_filter: The filter.
             matcher: The `TextMatcher` of that filter.
             event: The row's event, whose summary and raw message are searched too; None to search only the row.
+            ending: The `end_words` that a list adds to the row's text.
 
         Raises:
             PatternError: The regular expression takes too long.
@@ -207,8 +208,8 @@ class Row(Struct, frozen=True, kw_only=True):
             details = ""
         else:
             details = self.fault.cause
-        columns = SEPARATOR.join((self.text, details, self.type, *self.nodes, self.observer))
-        return matcher.matches(columns, "" if event is None else event.observation.text)
+        columns = SEPARATOR.join((self.text, details, self.type, *self.nodes, self.observer, ending))
+        return matcher.matches(columns, "" if event is None else event.observation.text, self.kind.label)
 
 
 def _has_node(event_filter: EventFilter, node: str) -> bool:

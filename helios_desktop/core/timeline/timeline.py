@@ -23,6 +23,7 @@ from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.state_at import run_ends, state_before
 from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
+from helios_desktop.core.timeline.faults import end_words
 from helios_desktop.core.timeline.grouping import LANDMARKS
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
@@ -94,9 +95,9 @@ class LiveFeed:
 
 
 class _Match(NamedTuple):
-    """Whether a filter selects a row. The result is valid as long as the row has this text."""
+    """Whether a filter selects a row. The result is valid as long as the row has this wording."""
 
-    text: str
+    wording: tuple[str, str, RowKind]
     is_selected: bool
 
 
@@ -390,10 +391,12 @@ class Timeline:
             self._matches = {}
         matcher = TextMatcher(conditions)
         for row in rows:
+            ending = end_words(row)
+            wording = row.text, ending, row.kind
             match = self._matches.get(row.key)
-            if match is None or match.text != row.text:
+            if match is None or match.wording != wording:
                 event = None if row.event is None or matcher.is_empty else self.event(row.event)
-                self._matches[row.key] = _Match(row.text, row.matches(conditions, matcher, event))
+                self._matches[row.key] = _Match(wording, row.matches(conditions, matcher, event, ending))
         return [row for row in rows if self._matches[row.key].is_selected]
 
 

@@ -28,7 +28,7 @@ RAW = '{"type":"status","data":{"leader_id":"node2","note":"größer"}}'
         ("leader node2", True),
         ("leads absent", False),
         ("node2 gw1", True),
-        ("node2.gw1", True),  # the tokens are consecutive
+        ("node2.gw1", False),  # a phrase stays within one column
         ("gw1.example:8443.type", False),  # a phrase does not continue from the row into the raw text
         ("...", True),  # no search
     ],

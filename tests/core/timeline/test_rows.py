@@ -13,7 +13,7 @@ from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.events import event_columns as stored_row
 from helios_desktop.core.journal.notes import Note, new_note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.change_text import types_worded_with
+from helios_desktop.core.model.change_text import is_worded_with
 from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.system.threads import is_cancelled
@@ -111,7 +111,7 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
         driver.see(observation)
     for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
         stored = set(tokens(" ".join(map(str, astuple(stored_row(0, 0, event))[3:9]))))
-        assert all(event.type in types_worded_with([word]) for word in set(tokens(event_row(0, event).text)) - stored)
+        assert all(is_worded_with(event.type, word) for word in set(tokens(event_row(0, event).text)) - stored)
 
 
 @pytest.mark.slow
