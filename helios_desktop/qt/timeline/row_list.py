@@ -45,6 +45,7 @@ class RowList(QListView):
         self._model = model
         self._is_silent = False
         self._anchors: list[str] | None = None  # the keys in view, while the model changes
+        self._was_selection_in_view = False
         self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)  # the time in ms, and the keys in view
 
         self.delegate = RowDelegate(view, model)
@@ -98,6 +99,7 @@ class RowList(QListView):
                 if line.grouped and not line.is_open:
                     self._model.toggle(line)
                 self._select(row.key)
+                self.scrollTo(self.currentIndex())  # Qt does that only if the current row has changed
                 return True
         return False
 
@@ -172,9 +174,11 @@ class RowList(QListView):
 
     def _note_position(self) -> None:
         self._anchors = [line.key for line in self._in_view()] if self.verticalScrollBar().value() else []
+        middle = self.visualRect(self.currentIndex()).center()
+        self._was_selection_in_view = self.current is not None and self.viewport().rect().contains(middle)
 
     def _keep_position(self) -> None:
-        """Keep the same rows in view. Qt keeps the number of the top row."""
+        """Keep the same rows in view, above all the selected one. Qt keeps the number of the top row."""
         anchors = self._anchors or []
         self._anchors = None
         places = self._model.places
@@ -183,6 +187,8 @@ class RowList(QListView):
         # The first line that still exists keeps its distance from the top.
         tops = (places[key] - offset for offset, key in enumerate(anchors) if key in places)
         self.verticalScrollBar().setValue(next(tops, 0))
+        if self._was_selection_in_view and self.current is not None:
+            self.scrollTo(self.currentIndex())
 
     # Events
 

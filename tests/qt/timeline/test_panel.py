@@ -92,6 +92,24 @@ async def past(recorded: FakeCluster, driver: WindowDriver) -> WindowDriver:
     return driver
 
 
+@pytest.mark.slow
+async def test_selected_row_stays_in_view_when_the_filter_changes(driver: WindowDriver) -> None:
+    await driver.errors(["disk full", *faults(range(30))])
+    user.click(driver.header.search_button)
+    user.fill(driver.header.search, "disk")
+    user.press(driver.window, "Return")
+    await driver.settle()
+    driver.click("disk full")
+
+    user.fill(driver.header.search, "errors")
+    user.press(driver.window, "Return")
+    await until(lambda: len(driver.texts) > 30)
+
+    index = driver.rows.currentIndex()
+    assert "disk full" in index.data()
+    assert driver.rows.viewport().rect().contains(driver.rows.visualRect(index).center())
+
+
 async def test_chip_lists_as_many_rows_as_it_counts(past: WindowDriver) -> None:
     await past.errors(["disk full", "disk full", "bad certificate"])
     counts = {}
