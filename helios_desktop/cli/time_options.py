@@ -5,9 +5,8 @@ Their values are parsed in `core/recordings/time_arguments.py`, because the wind
 
 import sys
 import time
-from contextlib import suppress
 from dataclasses import dataclass
-from datetime import UTC, datetime, tzinfo
+from datetime import UTC, tzinfo
 from functools import wraps
 from typing import Any, Final
 
@@ -17,7 +16,7 @@ from helios_desktop.cli.options import Callback, Decorator, EtcdOption
 from helios_desktop.cli.output import print_message
 from helios_desktop.core.model.formatting import log_time_text, time_text
 from helios_desktop.core.recordings.time_arguments import (
-    BeforeEnd,
+    DateAndTime,
     Instant,
     InstantError,
     TimeOfDay,
@@ -48,8 +47,6 @@ AFTER_LOGS_S: Final = 10.0
 
 def instant(text: str) -> Instant:
     """Parse a time like `2024-01-15T10:30:00Z`, `10:30`, or `30m` or `-30m` for that long before the end."""
-    with suppress(InstantError):
-        return BeforeEnd(parse_span(text))
     try:
         return parse_instant(text)
     except InstantError as error:
@@ -59,7 +56,7 @@ def instant(text: str) -> Instant:
 def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
     """Like `resolve`, but print the day and the zone in which a time of day was read."""
     at_ns = resolve(given, first_ns, last_ns, zone)
-    if isinstance(given, TimeOfDay | datetime):
+    if isinstance(given, TimeOfDay | DateAndTime):
         name = "local time" if zone is None else zone
         print_message(sys.stderr, f"reading {time_text(at_ns, zone)} as {name}: {log_time_text(at_ns, zone)}")
     return at_ns

@@ -24,9 +24,10 @@ from helios_desktop.cli.output import print_message, run_job, write_all
 from helios_desktop.cli.recordings import check_new_file, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.export.event_source import EVERYTHING, EventSource
+from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import Exported, ExportRequest, write_export
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
 from helios_desktop.core.model.sentences import names_text, plural
@@ -62,7 +63,7 @@ class ExportOptions:
         has_periodic: Whether `export` includes periodic messages. It does anyway if `types` names them, and as raw
             frames.
         kinds: The kinds of rows, as the chips of the timeline would select them.
-        typed: What the filter of the timeline would select.
+        text: A valid text for the timeline's filter.
         reanalyzes: Whether the events of a recording are derived again, by the current rules.
     """
 
@@ -73,7 +74,7 @@ class ExportOptions:
     bounds: TimeRange = WHOLE_RECORDING
     has_periodic: bool = False
     kinds: frozenset[RowKind] = frozenset()
-    typed: EventFilter = EVERYTHING
+    text: str = ""
     reanalyzes: bool = False
 
 
@@ -99,11 +100,30 @@ def _read_kinds(_context: click.Context, _option: click.Parameter, names: tuple[
     return ALL_KINDS if "all" in names else frozenset(map(RowKind, names))
 
 
-def _read_filter(_context: click.Context, _option: click.Parameter, text: str | None) -> EventFilter:
+def _check_filter(_context: click.Context, _option: click.Parameter, text: str) -> str:
     try:
-        return parse_filter(text or "")
+        parse_filter(text)
     except (FilterTextError, PatternError) as error:
         raise click.BadParameter(str(error)) from None
+    return text
+
+
+def _filter_of(part: ExportedPart, options: ExportOptions) -> EventFilter:
+    """Return the filter of `--text`, in which other options replace types and times. Raises `CommandError`."""
+    times = resolve_range(part.path, part.bounds, options.zone)
+    with opened(part.path) as reader:
+        data_ns = reader.span_ns() or (0, 0)
+    try:
+        text_filter = parse_filter(options.text, data_ns, options.zone)
+    except FilterTextError as error:
+        raise CommandError(ExitCode.USAGE, str(error)) from None
+
+    return replace(
+        text_filter,
+        types=options.types or text_filter.types,
+        since_ns=times.since_ns or text_filter.since_ns,
+        until_ns=times.until_ns or text_filter.until_ns,
+    )
 
 
 def _choose_format(name: str | None, path: Path) -> Format:
@@ -134,9 +154,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
     callback=_read_kinds,
     help=f"Can be repeated: {', '.join(RowKind)} or all. Default: all but periodic and steps.",
 )
-@click.option(
-    "--text", "typed", metavar="TEXT", callback=_read_filter, help="Only rows that the timeline's filter finds with it."
-)
+@click.option("--text", default="", callback=_check_filter, help="Only rows that the timeline's filter finds with it.")
 @shared.periodic
 @export_options
 @partial(source_argument, explanation=_SOURCE_HELP)
@@ -153,8 +171,8 @@ async def command(*, source: GivenSource, file_format: str | None, bounds: TimeR
     values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
-    async with open_source(source, options) as opened:
-        return await export(opened, options, chosen, now_ns=make_clock(), err=sys.stderr)
+    async with open_source(source, options) as origin:
+        return await export(origin, options, chosen, now_ns=make_clock(), err=sys.stderr)
 
 
 @asynccontextmanager
@@ -181,16 +199,15 @@ async def export(
     source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
 ) -> int:
     """Save the rows of `source` in a file, and return the exit code. Raises `CommandError`."""
-    typed = replace(options.typed, types=options.types or options.typed.types)
-    is_default = file_format.has_rows and not options.kinds and typed.types is None
+    types = options.types or parse_filter(options.text).types
+    is_default = file_format.has_rows and not options.kinds and types is None
     kinds = options.kinds if file_format.has_rows else options.kinds or ALL_KINDS
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
     def write(part: ExportedPart, target: Path, progress: Progress) -> Exported:
-        times = resolve_range(part.path, part.bounds, options.zone)
-        chosen = replace(typed, since_ns=times.since_ns or typed.since_ns, until_ns=times.until_ns or typed.until_ns)
-        request = ExportRequest(file_format, now_ns(), Query(kinds, chosen), options.zone, is_complete=part.is_complete)
+        query = Query(kinds, _filter_of(part, options))
+        request = ExportRequest(file_format, now_ns(), query, options.zone, is_complete=part.is_complete)
         return write_export(target, EventSource(part.path), request, progress=progress)
 
     with output_file(options.path) as target:

@@ -1,4 +1,4 @@
-"""Parses times of the command line: a date and time, a time of day, or a duration before the end of the recording."""
+"""Parses all times that users type: a date and time, a time of day, or a duration before the end of the recording."""
 
 import re
 from collections.abc import Iterator
@@ -8,13 +8,15 @@ from datetime import datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Final
 
-from helios_desktop.core.model.formatting import moment
+from helios_desktop.core.model.formatting import date_time_text, moment, repeated_offset
 from helios_protocol.timestamps import MAX_TIME_NS, NS, EpochNs, parse_timestamp
 
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
 _PART: Final = re.compile(r"(\d+(?:\.\d+)?)([smhd]?)", re.ASCII)
 _CLOCK: Final = re.compile(r"(\d\d?):(\d\d)(?::(\d\d))?", re.ASCII)
-_DATE_AND_CLOCK: Final = re.compile(r"2[01]\d\d-\d\d-\d\d \d\d:\d\d(:\d\d(\.\d+)?)?", re.ASCII)
+_DATE_AND_CLOCK: Final = re.compile(
+    r"(19[7-9]|2[01]\d)\d-\d\d-\d\d([ T][\d:]+(?P<fraction>\.\d+)?(Z|[+-][\d:]+)?)?", re.ASCII
+)
 _UNITS_S: Final = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
 _SHORTEST_DAY_NS: Final = 22 * 3600 * NS
 
@@ -39,8 +41,15 @@ class BeforeEnd:
     span_ns: int
 
 
-Instant = EpochNs | datetime | TimeOfDay | BeforeEnd
-"""A `datetime` has no zone yet."""
+@dataclass(frozen=True)
+class DateAndTime:
+    """A whole second, and the nanoseconds after it, which a `datetime` cannot hold. It may have no zone yet."""
+
+    second: datetime
+    fraction_ns: int
+
+
+Instant = EpochNs | DateAndTime | TimeOfDay | BeforeEnd
 
 
 def parse_span(text: str) -> int:
@@ -61,26 +70,29 @@ def parse_instant(text: str) -> Instant:
     """Parse a time that the user typed, for `resolve`.
 
     Returns:
-        An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`.
-        A `datetime` for `2024-01-15 10:30:00`, as the exports write it.
+        An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`
+        or `30m`. A `DateAndTime` for `2024-01-15`, and for `2024-01-15 10:30:00`, as the exports write it.
 
     Raises:
         InstantError: The text is not a valid time in any of these forms.
     """
-    if text.startswith("-"):
-        return BeforeEnd(parse_span(text[1:]))
+    if text.startswith("-") or _SPAN.fullmatch(text):
+        return BeforeEnd(parse_span(text.removeprefix("-")))
+
     clock = _CLOCK.fullmatch(text)
     if clock is not None:
         hour, minute, second = (int(part or 0) for part in clock.groups())
         if hour < 24 and minute < 60 and second < 60:
             return TimeOfDay(hour, minute, second)
-    if _DATE_AND_CLOCK.fullmatch(text):
-        with suppress(ValueError):
-            return datetime.fromisoformat(text)
+
     at_ns = parse_timestamp(text)
-    if at_ns is None or abs(at_ns) > MAX_TIME_NS:
-        raise InstantError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
-    return at_ns
+    if at_ns is not None and abs(at_ns) <= MAX_TIME_NS:
+        return at_ns
+    if date := _DATE_AND_CLOCK.fullmatch(text):
+        fraction_ns = int(Decimal(date["fraction"] or 0) * NS)
+        with suppress(ValueError):
+            return DateAndTime(datetime.fromisoformat(text).replace(microsecond=0), fraction_ns)
+    raise InstantError(f"Invalid time “{text}”: use 2024-01-15T10:30:00+01:00, 10:30 or -30m (before the end).")
 
 
 def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo | None) -> EpochNs:
@@ -95,17 +107,31 @@ def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo 
 
     Raises:
         InstantError: The recording contains the time of day more than once, or spans several dates without containing
-            it.
+            it. Or a date and time occurs twice in the zone.
     """
     match instant:
         case BeforeEnd(span_ns):
             return last_ns - span_ns
         case TimeOfDay():
             return _resolve_time_of_day(instant, first_ns, last_ns, zone)
-        case datetime():
-            return int(instant.replace(tzinfo=zone).timestamp()) * NS + instant.microsecond * 1_000
+        case DateAndTime(second, fraction_ns):
+            return _resolve_date(second, zone) + fraction_ns
         case _:
             return instant
+
+
+def _resolve_date(date: datetime, zone: tzinfo | None) -> int:
+    try:
+        at_ns = int(date.replace(tzinfo=date.tzinfo or zone).timestamp()) * NS
+    except OSError:  # Windows has no local time near the epoch
+        raise InstantError(f"{date} is too early: choose a later time.") from None
+
+    if date.tzinfo is None and repeated_offset(at_ns, zone):
+        raise InstantError(
+            "This time occurs twice, because the clocks go back. "
+            f"Add its UTC offset, like {date_time_text(at_ns, zone)} for the first."
+        )
+    return at_ns
 
 
 def _resolve_time_of_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:

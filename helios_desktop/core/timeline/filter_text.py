@@ -5,21 +5,26 @@ An example: `node:node3 type:leader_change -source:node1 election -snapshot`.
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import UTC
 from typing import Final
 
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.formatting import Zone, date_time_text, zone_of
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_protocol.message_types import types_of
-from helios_protocol.timestamps import MAX_TIME_NS, format_timestamp, parse_timestamp
+from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
 KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
 _SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}
-_VALUE: Final = r'(?:"(?:[^"\\]|\\.)*"?|[^\s,"]+)'
+_DATE_AND_CLOCK: Final = r'\d{4}-\d\d-\d\d \d\d?:\d\d[^\s,"]*'
+_VALUE: Final = rf'(?:{_DATE_AND_CLOCK}|"(?:[^"\\]|\\.)*"?|[^\s,"]+)'
 _TOKEN: Final = re.compile(
     rf"(?P<not>-?)(?P<key>{'|'.join(KEYS)}):(?P<values>(?:{_VALUE}|,)*)(?!\S)"
     r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
-    r'|"(?P<quoted>(?:[^"\\]|\\.)*)"?(?!\S)'
+    r'|(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
     r'|-(?P<hidden>"[^"]+"(?!\S)|\S+)'
     r"|(?P<word>\S+)",
     re.DOTALL,
@@ -33,12 +38,14 @@ class FilterTextError(ValueError):
     """A value is unknown or invalid. The message is a sentence for the user."""
 
 
-def parse_filter(text: str) -> EventFilter:
+def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> EventFilter:
     """Parse the text of the timeline's filter.
 
     Args:
-        text: Terms separated by spaces: `key:a,b` with one of `KEYS`, words, and a `/regular expression/`. A leading
-            `-` excludes a word or the named values. A time without a zone is in UTC. "" selects everything.
+        text: Terms separated by spaces: `key:a,b` with one of `KEYS`, words, phrases in quotes, and a
+            `/regular expression/`. A leading `-` excludes a word, a phrase or the named values. "" selects everything.
+        data_ns: The start and the end of all data, which give times such as `10:30` and `30m` their meaning.
+        zone: The zone of times without an offset.
 
     Raises:
         FilterTextError: A severity, a topic or a time is invalid, or there are two regular expressions.
@@ -58,14 +65,14 @@ def parse_filter(text: str) -> EventFilter:
                 raise FilterTextError("A filter can have only one regular expression: combine them, as in /a|b/.")
             pattern = token["pattern"].replace(r"\/", "/")
         elif token["hidden"] is not None:
-            hidden.append("-".join(token["hidden"].split()))  # joined words must follow each other
+            hidden.append(_as_phrase(token["hidden"]))
         elif token["key"] is None:
-            words.append(token["word"] if token["quoted"] is None else _unquoted(f'"{token["quoted"]}"'))
+            words.append(token["word"] or _as_phrase(_unquoted(token["quoted"])))
         elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
             key = token["key"]
             is_hidden = bool(token["not"])
             if key in ("since", "until"):
-                times[key] = _parse_time(key, values[0])
+                times[key] = _parse_time(values[0], data_ns, zone)
                 continue
             new_names = frozenset(values)
             if key == "topic":
@@ -93,8 +100,8 @@ def parse_filter(text: str) -> EventFilter:
     return event_filter
 
 
-def filter_text(event_filter: EventFilter) -> str:
-    """Return the text that `parse_filter` reads as this filter, "" if it selects everything.
+def filter_text(event_filter: EventFilter, zone: Zone = UTC) -> str:
+    """Return the text that `parse_filter` reads as this filter in `zone`, "" if it selects everything.
 
     An empty set of types, severities, nodes or gateways, which selects nothing, cannot be written.
     """
@@ -109,7 +116,7 @@ def filter_text(event_filter: EventFilter) -> str:
     for key, at_ns in (("since", event_filter.since_ns), ("until", event_filter.until_ns)):
         if at_ns is not None:
             digits = next(digits for digits in (0, 3, 6, 9) if at_ns % 10 ** (9 - digits) == 0)
-            parts.append(f"{key}:{format_timestamp(at_ns, digits)}")
+            parts.append(f"{key}:{date_time_text(at_ns, zone, digits=digits)}")
     parts += [word if _is_plain_word(word) else _quoted(word) for word in event_filter.text.split()]
     parts += [f"-{word}" for word in event_filter.hidden_text.split()]
     if event_filter.pattern:
@@ -178,6 +185,11 @@ def _unquoted(value: str) -> str:
     return re.sub(r"\\(.)", r"\1", value[1:].removesuffix('"') if len(value) > 1 else "", flags=re.DOTALL)
 
 
+def _as_phrase(text: str) -> str:
+    """Join words into one search word, whose tokens must follow each other."""
+    return "-".join(text.split())
+
+
 def _is_plain_word(word: str) -> bool:
     token = _TOKEN.fullmatch(word)
     return token is not None and token["word"] == word
@@ -203,10 +215,8 @@ def _parse_name(key: str, prefix: str, names: Collection[str]) -> str:
     raise FilterTextError(f"Unknown {key} “{prefix}”. Known: {', '.join(names)}.")
 
 
-def _parse_time(key: str, text: str) -> int:
-    # A date, or a time without a zone, is in UTC.
-    for suffix in ("", "Z", ":00Z", "T00:00:00Z"):
-        at_ns = parse_timestamp(text + suffix)
-        if at_ns is not None and abs(at_ns) <= MAX_TIME_NS:
-            return at_ns
-    raise FilterTextError(f"“{key}:” needs a time such as 2026-12-23T03:12:09Z.")
+def _parse_time(text: str, data_ns: RangeNs, zone: Zone) -> EpochNs:
+    try:
+        return resolve(parse_instant(text), *data_ns, zone_of(zone))
+    except InstantError as error:
+        raise FilterTextError(str(error)) from None

@@ -2,8 +2,6 @@
 
 import math
 from collections.abc import Callable
-from contextlib import suppress
-from datetime import datetime
 from functools import partial
 from typing import Final
 
@@ -17,7 +15,6 @@ from helios_desktop.core.model.formatting import (
     count_days,
     date_time_text,
     point_text,
-    repeated_offset,
     zone_label,
     zone_of,
 )
@@ -331,21 +328,5 @@ class RangeDialog(ModalDialog):
         self.fit()
 
     def _parse(self, text: str) -> int:
-        text = text.strip()
-        zone = zone_of(self._times)
-        lacks_offset = False
-        if " " in text:
-            # A date and a time are in the window's zone, with the UTC offset of that date.
-            with suppress(ValueError, OverflowError, OSError):  # `parse_instant` reports what is wrong
-                moment = datetime.fromisoformat(text)
-                text = moment.replace(tzinfo=moment.tzinfo or zone).astimezone(zone).isoformat()
-                lacks_offset = moment.tzinfo is None
-
         first_ns, last_ns = (round(at_s * NS) for at_s in self._data_range_s)
-        at_ns = resolve(parse_instant(text), first_ns, last_ns, zone)
-        if lacks_offset and repeated_offset(at_ns, self._times):
-            raise InstantError(
-                "This time occurs twice, because the clocks go back. "
-                f"Add its UTC offset, like {date_time_text(at_ns, self._times)} for the first."
-            )
-        return at_ns
+        return resolve(parse_instant(text.strip()), first_ns, last_ns, zone_of(self._times))

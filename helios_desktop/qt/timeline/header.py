@@ -1,6 +1,6 @@
 """The header of the timeline: its chips, and the filter as text, which menus and buttons change as well."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import partial
 from typing import Final
 
@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QApplication, QCompleter, QLineEdit, QMenu, QWidge
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
@@ -19,6 +20,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_font, show_kind, show_tip
+from helios_protocol.timestamps import NS
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
@@ -67,6 +69,10 @@ class _FilterField(QLineEdit):
 class TimelineHeader(QWidget):
     """The chips and buttons above the timeline, and a search field that is shown only while it is needed.
 
+    Args:
+        view: Supplies the nodes and the time zone.
+        known_s: Returns the start and the end of all data, for times without a date.
+
     Attributes:
         filter: The last valid filter in the search field. Set it with `choose`.
         chips: Select the kinds of rows.
@@ -79,9 +85,10 @@ class TimelineHeader(QWidget):
     faults_chosen = Signal()
     """The user has chosen chips that include outages or faults."""
 
-    def __init__(self, view: ViewContext) -> None:
+    def __init__(self, view: ViewContext, known_s: Callable[[], RangeS]) -> None:
         super().__init__()
         self._view = view
+        self._known_s = known_s
         self._has_error = False
         self._has_message = False
         self._is_typing = False
@@ -125,7 +132,7 @@ class TimelineHeader(QWidget):
     def choose(self, event_filter: EventFilter) -> None:
         """Apply a filter, and write it into the search field. Emit `changed` if it differs from the current filter."""
         self._typing_timer.stop()
-        self.search.setText(filter_text(event_filter))
+        self.search.setText(filter_text(event_filter, self._view.times))
         self._apply(event_filter)
 
     def choose_node(self, node: str | None) -> None:
@@ -201,12 +208,17 @@ class TimelineHeader(QWidget):
 
     def _apply_text(self) -> None:
         self._typing_timer.stop()
+        first_ns, last_ns = (round(at_s * NS) for at_s in self._known_s())
         try:
-            event_filter = parse_filter(self.search.text())
+            event_filter = parse_filter(self.search.text(), (first_ns, last_ns), self._view.times)
         except (FilterTextError, PatternError) as error:
             self.show_message(str(error), is_error=True)
             return
         self._apply(event_filter)
+
+    def _follow_zone(self) -> None:
+        if self.filter.since_ns is not None or self.filter.until_ns is not None:
+            self.choose(self.filter)
 
     def _on_typed(self, text: str) -> None:
         state = self._view.latest
@@ -292,7 +304,8 @@ class TimelineHeader(QWidget):
         for button in (self.search_button, self.more_graphs):
             button.setAccessibleName(button.text())
 
-        self.search.setPlaceholderText("node:node1 election -snapshot")
+        self.search.setPlaceholderText("Type to filter…")
+        show_tip(self.search, 'Examples: election, "disk full", -snapshot, node:node1, since:10:30')
         self.search.setAccessibleName("Filter the timeline")
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)
@@ -307,4 +320,5 @@ class TimelineHeader(QWidget):
         self.search.blurred.connect(self._on_blurred)
         self._typing_timer.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._on_nodes_clicked)
+        self._view.appearance_changed.connect(self._follow_zone)
         self._view.navigator.viewpoint_changed.connect(self._show_filter)

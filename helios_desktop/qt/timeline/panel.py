@@ -11,6 +11,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import PatternError
 from helios_desktop.core.model.formatting import clock_style, count_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
@@ -36,19 +37,22 @@ class TimelinePanel(QWidget):
         view: Supplies the cluster or recording.
         tasks: Runs the loading and the exports.
         length_s: Returns the length of the graphs' range if the user has chosen it; otherwise None.
+        known_s: Returns the start and the end of all data.
     """
 
     page_changed = Signal()
     incidents_seen = Signal()
     """The user has asked for outages, faults or the new incidents."""
 
-    def __init__(self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None]) -> None:
+    def __init__(
+        self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None], known_s: Callable[[], RangeS]
+    ) -> None:
         super().__init__()
         self._view = view
         self._tasks = tasks
         self._length_s = length_s
 
-        self.header = TimelineHeader(view)
+        self.header = TimelineHeader(view, known_s)
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
         self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)

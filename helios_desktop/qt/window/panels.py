@@ -84,7 +84,9 @@ class Panels(QWidget):
         self.charts = GraphsPanel(view, settings, tasks)
         self.why = IncidentDetails(view, tasks, partial(offered_graphs, self.charts))
         self.graph_actions = GraphActions(self.charts)
-        self.timeline = TimelinePanel(view, tasks, lambda: self.charts.range.chosen_length_s)
+        self.timeline = TimelinePanel(
+            view, tasks, lambda: self.charts.range.chosen_length_s, lambda: self.charts.known_s
+        )
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)

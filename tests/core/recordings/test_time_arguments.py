@@ -47,6 +47,7 @@ def berlin(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         ("9:05:07", TimeOfDay(9, 5, 7)),
         ("-30m", BeforeEnd(1800 * NS)),
         ("-1h30m", BeforeEnd(5400 * NS)),
+        ("30m", BeforeEnd(1800 * NS)),
         ("-90", BeforeEnd(90 * NS)),
         ("-0.5s", BeforeEnd(NS // 2)),
     ],
@@ -57,7 +58,7 @@ def test_valid_time_arguments_are_parsed(text: str, meant: object) -> None:
 
 @pytest.mark.parametrize(
     "text",
-    ["", "now", "24:00", "10:60", "2024-01-15", "2024-01-15T10:30:00", "-", "-0", "-5x", "30m", "-9e99", "9" * 400],
+    ["", "now", "24:00", "10:60", "2024-13-15", "9999-12-31", "-", "-0", "-5x", "-9e99", "9" * 400],
 )
 def test_invalid_time_arguments_are_rejected_with_an_example(text: str) -> None:
     with pytest.raises(InstantError, match="Invalid"):

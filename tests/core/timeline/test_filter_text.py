@@ -1,6 +1,7 @@
 """The typed filter: every filter has a text that means the same, and words are completed."""
 
 from contextlib import suppress
+from zoneinfo import ZoneInfo
 
 import pytest
 from hypothesis import given
@@ -11,6 +12,7 @@ from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_protocol.message_types import PERIODIC_TYPES, types_of
+from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
 TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
@@ -82,3 +84,14 @@ def test_keys_and_values_are_completed() -> None:
     assert completions("severity:crit", {}) == ["severity:critical"]
     assert completions("", {}) == []
     assert completions("2.4 s", {}) == []
+
+
+@pytest.mark.parametrize(
+    "time", ["0:00", "30m", "-30m", "2026-12-23", "2026-12-23 00:00", '"2026-12-23 00:00:00"', "2026-12-22T23:00Z"]
+)
+def test_time_is_read_and_written_in_the_shown_zone(time: str) -> None:
+    zone = ZoneInfo("Europe/Berlin")
+    midnight_ns = 1_797_980_400 * NS
+    event_filter = parse_filter(f"since:{time} disk", (midnight_ns - NS, midnight_ns + 1_800 * NS), zone)
+    assert event_filter == EventFilter(since_ns=midnight_ns, text="disk")
+    assert filter_text(event_filter, zone) == "since:2026-12-23 00:00:00 disk"

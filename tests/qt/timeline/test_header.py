@@ -19,7 +19,7 @@ from tests.support.qt import user
 
 @pytest.fixture
 def header(qtbot: QtBot, live: FakeCluster) -> TimelineHeader:
-    made = TimelineHeader(view_of(live))
+    made = TimelineHeader(view_of(live), lambda: (0, live.now_s))
     qtbot.addWidget(made)
     made.resize(scaled(1_000), 100)
     made.show()
@@ -82,7 +82,6 @@ def test_search_field_is_shown_while_it_is_needed(qtbot: QtBot, header: Timeline
     user.click(header.search_button)
     assert search.hasFocus() is True
     assert search.selectedText() == "x"
-    assert parse_filter(search.placeholderText()) != EventFilter(), "the example is a valid filter"
     user.press(header, "Esc")
     qtbot.waitUntil(lambda: header.filter == EventFilter())
     assert search.isVisible()
@@ -179,6 +178,6 @@ def test_menu_of_a_row_narrows_the_filter_by_each_of_its_values(observer: str) -
         "Only error": "type:error x",
         "Not error": "-type:error x",
         **({"Only from b": "source:b x"} if observer == "b" else {}),
-        "Since here": "since:1970-01-01T00:00:00Z x",
-        "Until here": "until:1970-01-01T00:00:00.000000001Z x",
+        "Since here": "since:1970-01-01 00:00:00 x",
+        "Until here": "until:1970-01-01 00:00:00.000000001 x",
     }

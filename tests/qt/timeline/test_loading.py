@@ -43,7 +43,7 @@ class PanelDriver:
         self.tasks = strict_tasks()
         self.length_s: int | None = None
         self.events: dict[int, int] = {}
-        self.panel = TimelinePanel(self.view, self.tasks, lambda: self.length_s)
+        self.panel = TimelinePanel(self.view, self.tasks, lambda: self.length_s, lambda: (0, 0))
         self.header, self.rows = self.panel.header, self.panel.rows
         self.view.source_changed.connect(self.panel.show_source)
         self.panel.resize(700, 250)

@@ -1,0 +1,80 @@
+"""The filter finds what the user reads, in memory and in a recording."""
+
+import json
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.timeline.faults import end_words
+from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
+from tests.support.etcd import captures
+from tests.support.files import FIXTURES
+from tests.support.fold_driver import captured, three_live
+from tests.support.real_faults import real_fault
+from tests.support.timelines import followed, recorded, rows_of
+
+ERRORS = ("ReadTimeoutError", "io.ErrUnexpectedEOF", "disk full", "full disk", "-x node:b /var/ since:never")
+
+
+def odd_messages() -> list[Observation]:
+    driver = three_live()
+    for error in ERRORS:
+        driver.frame("node1", "error", {"error": error})
+    driver.frame("node2", "weather", {"sky": "PartlyCloudy"})
+    driver.frame("node2", "snapshot", {"index": "many"})
+    return driver.observations
+
+
+RECORDINGS = {
+    "odd messages": odd_messages,
+    "snapshot": partial(captured, FIXTURES / "captures/snapshot.jsonl"),
+    "peers": partial(captured, FIXTURES / "captures/peer_added_removed.jsonl"),
+    "outage": partial(real_fault, "leader_killed_then_two_frozen.json.xz"),
+    "etcd outage": partial(captures.observations, "no_quorum"),
+    "etcd members": partial(captures.observations, "learner_and_members"),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("read", RECORDINGS.values(), ids=list(RECORDINGS))
+def test_row_is_found_by_each_word_and_by_its_sentence(
+    tmp_path: Path, read: Callable[[], Iterable[Observation]]
+) -> None:
+    observations = list(read())
+    kinds = ALL_KINDS - {RowKind.PERIODIC}
+    with recorded(observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(observations, every=100)):
+            keys_by_text = defaultdict(set)
+            for row in rows_of(timeline, Query(kinds)):
+                for text in (*row.text.split(), row.text, row.kind.label, end_words(row)):
+                    keys_by_text[text].add(row.key)
+            assert keys_by_text
+
+            for text, keys in keys_by_text.items():
+                typed_text = text if text.isalnum() else json.dumps(text, ensure_ascii=False)
+                rows = rows_of(timeline, Query(kinds, parse_filter(typed_text)))
+                assert keys <= {row.key for row in rows}, typed_text
+
+
+def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> None:
+    errors_by_text = {
+        "timeout": ["ReadTimeoutError"],
+        "errors TimeoutError": ["ReadTimeoutError"],
+        "imeout": [],
+        "eof": ["io.ErrUnexpectedEOF"],
+        "read -timeout": [],
+        "disk full": ["disk full", "full disk"],
+        '"disk full"': ["disk full"],
+        '"error: full"': ["full disk"],
+        "elections disk": [],
+    }
+    observations = odd_messages()
+    with recorded(observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(observations)):
+            for text, errors in errors_by_text.items():
+                assert [row.rest for row in rows_of(timeline, Query(filter=parse_filter(text)))] == errors, text
