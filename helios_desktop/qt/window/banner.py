@@ -38,8 +38,8 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 _MAX_REMARKS_LENGTH: Final = 400
-_CONFIRMATION_MS: Final = 20_000
-"""A confirmation is shown for this long. It does not stay, because it would hide a problem."""
+_CONFIRMATION_MS: Final = 8_000
+"""A confirmation is shown for this long. It does not stay, because it hides rows, and perhaps a problem."""
 
 
 class Banner(QFrame):
@@ -138,7 +138,7 @@ class Banner(QFrame):
         self._problems = ProblemTracker()
 
     def confirm(self, message: str, path: Path | None = None) -> None:
-        """Show a success message for 20 seconds.
+        """Show a success message for a few seconds, and for as long as the pointer is on it.
 
         Args:
             message: A sentence about what the user has done.
@@ -147,6 +147,12 @@ class Banner(QFrame):
         self._confirmation = message, path
         self._confirmation_timer.start()
         self.refresh()
+
+    def _expire_confirmation(self) -> None:
+        if self.underMouse():  # a click on its way to a button would hit a row instead
+            self._confirmation_timer.start()
+        else:
+            self._hide_confirmation()
 
     def _hide_confirmation(self) -> None:
         self._confirmation = None
@@ -360,7 +366,7 @@ class Banner(QFrame):
         self.drop.clicked.connect(lambda: self.gateways_changed.emit("", self._offered_gateway))
         self.copy.clicked.connect(lambda: copy_to_clipboard(plain_numbers(self._details)))
         self.open_file.clicked.connect(self._open_written)
-        self._confirmation_timer.timeout.connect(self._hide_confirmation)
+        self._confirmation_timer.timeout.connect(self._expire_confirmation)
         self.dismiss.clicked.connect(self._dismiss)
 
         parts = self._symbol, self.label, self.countdown, self.addresses, *self._buttons
