@@ -3,6 +3,7 @@
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
+from enum import Enum, auto
 from typing import Final, Literal, NamedTuple, Self
 
 from helios_desktop.core.cluster.history.series import SeriesKey
@@ -15,6 +16,12 @@ from helios_protocol.timestamps import NS, EpochNs
 
 MIN_RANGE_S: Final = 1.0
 SidePage = Literal["why", "node", "inspector", "demo"]
+
+
+class Pane(Enum):
+    """What can be enlarged besides a graph."""
+
+    TIMELINE = auto()
 
 
 class ShownIncident(NamedTuple):
@@ -45,7 +52,7 @@ class Viewpoint:
         origin: The series of that sample, or that message; None for a row of the timeline.
         incident: The incident that *Why?* explains in place of the headline.
         page: The page of the side panel; None while the panel is closed.
-        enlarged: The key of the graph that is shown alone.
+        enlarged: The key of the graph that is shown alone, or the pane that takes the place of all graphs.
         isolated: The name of the only line to draw, by the key of its graph.
     """
 
@@ -59,13 +66,18 @@ class Viewpoint:
     origin: SeriesKey | Observation | None = None
     incident: ShownIncident | None = None
     page: SidePage | None = None
-    enlarged: str | None = None
+    enlarged: str | Pane | None = None
     isolated: Mapping[str, str] = field(default_factory=dict)
 
     @property
     def zoom_s(self) -> RangeS | None:
         """The fixed range of the graphs; None while they show the chosen length."""
         return self.incident_range_s or self.range_s
+
+    @property
+    def is_timeline_enlarged(self) -> bool:
+        """Whether the timeline takes the place of the graphs."""
+        return self.enlarged is Pane.TIMELINE
 
     def selects(self, row: Row) -> bool:
         """Return whether a row of the timeline is the selected row or, without one, belongs to the opened incident."""
@@ -145,9 +157,9 @@ class Viewpoint:
 
     # The graphs
 
-    def with_enlarged(self, graph: str | None) -> Self:
-        """Show only the graph with this key. None shows all graphs."""
-        return replace(self, enlarged=graph)
+    def with_enlarged(self, part: str | Pane | None) -> Self:
+        """Show only the graph with this key, or only the timeline. None shows everything."""
+        return replace(self, enlarged=part)
 
     def with_isolated(self, graph: str, line: str | None) -> Self:
         """Draw only the line with this name in the graph with this key. None draws all its lines."""

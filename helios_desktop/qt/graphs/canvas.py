@@ -285,7 +285,9 @@ class GraphCanvas(QWidget):
     def refresh(self) -> None:
         """Draw what changed, at most once per second, and more rarely for a calm cluster or a long range."""
         view = self.view
-        if not self.isVisible() or view.source is None:
+        # Behind the enlarged timeline nothing is painted, but the top bar and saved files still use range and data.
+        is_needed = self.isVisible() or view.viewpoint.is_timeline_enlarged
+        if not is_needed or view.source is None:
             return
 
         period_ns = _REDRAW_NS

@@ -77,7 +77,7 @@ class GraphStyle(NamedTuple):
         member = self.colours.get(node)
         if member is None:
             return self.theme.accent
-        return QColor(member.dark if self.theme.name == "dark" else member.light)
+        return self.theme.member_colour(member)
 
 
 class PlacedGraph:

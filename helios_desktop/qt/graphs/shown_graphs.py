@@ -76,7 +76,7 @@ class ShownGraphs(QObject):
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Select and store these graphs, from top to bottom, and emit `changed`. No graph stays enlarged."""
+        """Select and store these graphs, from top to bottom, and emit `changed`. Nothing stays enlarged."""
         self._selection.show(keys)
         self._view.navigator.enlarge(None)
         for removed_key in self._view.viewpoint.isolated.keys() - set(keys):

@@ -82,8 +82,8 @@ class NodeCards(QWidget):
         labels = _fitting_labels(cards, room) if rows <= _MAX_FULL_ROWS else None
         colours = member_colours([*view.latest.role_spans, *self.cards])
         for card in cards:
-            colour = colours[card.node].dark if view.theme.name == "dark" else colours[card.node].light
-            self.cards[card.node].show_card(card, QColor(colour), labels, room)
+            colour = view.theme.member_colour(colours[card.node])
+            self.cards[card.node].show_card(card, colour, labels, room)
 
     def _max_columns(self) -> int:
         # The width of the window decides, so that the side panel only makes the cards narrower.

@@ -36,6 +36,10 @@ SHAPES: Final = {
     "arrow": '<path d="M2 8H13.5M9.5 4 13.5 8 9.5 12" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "search": '<circle cx="7" cy="7" r="4.3" fill="none" stroke="currentColor" stroke-width="1.3"/>'
     '<path d="M10.2 10.2 14 14" stroke="currentColor" stroke-width="1.3"/>',
+    "enlarge": '<path d="M9 3H13V7M13 3 9.2 6.8M7 13H3V9M3 13 6.8 9.2" fill="none" stroke="currentColor" '
+    'stroke-width="1.2"/>',
+    "restore": '<path d="M13 7H9V3M9 7 13.5 2.5M3 9H7V13M7 9 2.5 13.5" fill="none" stroke="currentColor" '
+    'stroke-width="1.2"/>',
     "pause": '<path d="M5.5 3V13M10.5 3V13" stroke="currentColor" stroke-width="1.5"/>',
     "bell_off": '<path d="M3 11.5H13L11.7 9.5V6.3C11.7 1.4 4.3 1.4 4.3 6.3V9.5ZM6.5 13.7H9.5M2 2 14 14" fill="none" '
     'stroke="currentColor" stroke-width="1.2"/>',

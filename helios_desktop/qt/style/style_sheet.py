@@ -27,6 +27,9 @@ MONO: Final = 12
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }
 QSplitter[kind="panes"]::handle { background: ${hairline}; }
+/* The margin leaves a hairline of the background, and the padding gives the grip the whole handle. */
+QSplitter[kind="panes"]::handle:vertical { image: url(icons:grip_wide.svg); margin: 1px 0; padding: -1px 0; }
+QSplitter[kind="panes"]::handle:horizontal { image: url(icons:grip_tall.svg); margin: 0 1px; padding: 0 -1px; }
 QSplitter::handle:hover, QSplitter[kind="panes"]::handle:hover { background: ${accent}; }
 QDialog, QMessageBox { background: ${dialog}; }
 QToolTip { background: ${dialog_button}; color: ${text}; border: 1px solid ${mark}; padding: ${space}px; }

@@ -14,6 +14,7 @@ from PySide6.QtGui import QColor, QFont, QFontDatabase, QIcon, QPalette
 from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.core.model.report import Role
 from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
@@ -150,6 +151,10 @@ class Theme:
                 )
             case Health.UNKNOWN:
                 return StateColours(self.text, self.text_secondary, self.text_tertiary, self.dialog_button)
+
+    def member_colour(self, colour: MemberColour) -> QColor:
+        """Return the variant of a member's colour for this theme."""
+        return QColor(colour.dark if self.name == "dark" else colour.light)
 
     def role_colour(self, role: Role) -> QColor:
         """Return the colour of a role's symbol. Only problems have a colour of their own."""

@@ -25,7 +25,7 @@ from helios_protocol.timestamps import NS
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
 _TITLE_FROM_PX: Final = 800
-_WORDS_FROM_PX: Final = 980
+_WORDS_FROM_PX: Final = 1_060
 """In less room, as beside the side panel, the chips need the place of the title and of the words beside symbols."""
 
 
@@ -102,6 +102,7 @@ class TimelineHeader(QWidget):
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Leads to the incidents that the user has not seen yet."""
         self.search_button = ToolButton("Filter", "search")
+        self.enlarge = ToolButton("Enlarge", "enlarge")
         self.export = ToolButton("Export…", kind="filled")
         self.more_graphs = ToolButton("More graphs", "plus")
 
@@ -276,14 +277,24 @@ class TimelineHeader(QWidget):
 
     # Layout
 
+    @property
+    def _has_words(self) -> bool:
+        return self.width() >= scaled(_WORDS_FROM_PX)
+
+    def _show_enlarged(self) -> None:
+        word, symbol = ("Restore", "restore") if self._view.viewpoint.is_timeline_enlarged else ("Enlarge", "enlarge")
+        self.enlarge.show_parts(word if self._has_words else "", symbol)
+        self.enlarge.setAccessibleName(f"{word} the timeline")
+
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the font size of the window, and the room."""
         super().resizeEvent(event)
-        has_words = self.width() >= scaled(_WORDS_FROM_PX)
+        has_words = self._has_words
         self._title.setVisible(has_words or (self.more_graphs.isHidden() and self.width() >= scaled(_TITLE_FROM_PX)))
         for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
             button.show_parts(button.accessibleName() if has_words else "", symbol)
             show_tip(button, "" if has_words else button.accessibleName())
+        self._show_enlarged()
 
         px = measures_for(self.window().width()).body
         show_font(self._title, px, QFont.Weight.DemiBold)
@@ -291,12 +302,12 @@ class TimelineHeader(QWidget):
             show_font(button, px)
 
     def _build(self) -> None:
-        buttons = self.newer, self.unseen_button, self.search_button, self.export, self.more_graphs
+        buttons = self.newer, self.unseen_button, self.search_button, self.enlarge, self.export, self.more_graphs
         top_row = hbox(self._title, self.chips, *buttons, gap=0, grows=self.chips)
         search_row = hbox(self.search, self.nodes, self.message, gap=PADDING, margins=(0, 2, 0, 2), grows=self.search)
         search_row.setStretchFactor(self.message, 1)
         self._search_line.setLayout(search_row)
-        self.setLayout(vbox(top_row, self._search_line, margins=(OUTDENT, 1, MARGIN - PADDING, 1)))
+        self.setLayout(vbox(top_row, self._search_line, margins=(OUTDENT, 1, MARGIN, 1)))
         self._title.setContentsMargins(0, 0, 12, 0)
 
         self.unseen_button.hide()
@@ -322,3 +333,4 @@ class TimelineHeader(QWidget):
         self.nodes.clicked.connect(self._on_nodes_clicked)
         self._view.appearance_changed.connect(self._follow_zone)
         self._view.navigator.viewpoint_changed.connect(self._show_filter)
+        self._view.navigator.viewpoint_changed.connect(self._show_enlarged)

@@ -36,6 +36,13 @@ class Line(NamedTuple):
         """The identity of the line, which stays the same while other lines are added and removed."""
         return f"day {self.heading}" if self.heading else self.row.key
 
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The nodes that the sentence is about. Of all that took part in an election, that is the winner."""
+        if self.row.is_election:
+            return next((row.nodes for row in self.grouped if row.is_election), self.row.nodes)
+        return self.row.nodes
+
 
 class TimelineModel(QAbstractListModel):
     """The list model of the timeline. Lines are inserted, moved and removed in place, so Qt keeps the selection.

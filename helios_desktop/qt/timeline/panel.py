@@ -5,6 +5,7 @@ from functools import partial
 
 from msgspec.structs import replace
 from PySide6.QtCore import QPoint, Qt, QTimer, Signal
+from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event import Event
@@ -14,7 +15,8 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
+from helios_desktop.qt.timeline.columns import ColumnTitles, fit_columns
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.header import TimelineHeader
@@ -23,7 +25,7 @@ from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.page_store import PageStore
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import Viewpoint
+from helios_desktop.qt.viewpoint import Pane, Viewpoint
 from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
 from helios_protocol.timestamps import NS, EpochNs
@@ -53,6 +55,7 @@ class TimelinePanel(QWidget):
         self._length_s = length_s
 
         self.header = TimelineHeader(view, known_s)
+        self.titles = ColumnTitles()
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
         self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
@@ -68,7 +71,7 @@ class TimelinePanel(QWidget):
         self._connect()
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the timeline's window-wide actions: find, export, and those that copy the selected rows."""
+        """Return the timeline's window-wide actions: find, enlarge, export, and those that copy the selected rows."""
         return (
             Action(
                 id="timeline.find",
@@ -79,6 +82,17 @@ class TimelinePanel(QWidget):
                 tip="Search events and their raw messages",
                 needs=needs_data,
                 synonyms="search filter grep log events",
+            ),
+            Action(
+                id="timeline.enlarge",
+                title="&Enlarge the timeline",
+                run=self._toggle_enlarged,
+                place=MenuSection.WINDOW,
+                keys="Ctrl+T",
+                tip="Enlarge the timeline, or restore it",
+                needs=needs_data,
+                is_on=lambda: self._view.viewpoint.is_timeline_enlarged,
+                synonyms="maximize maximise expand restore table columns",
             ),
             Action(
                 id="timeline.export",
@@ -316,6 +330,7 @@ class TimelinePanel(QWidget):
         page = self.page
         query = self.query
         self._show_counts(query)
+        self._show_columns()
 
         if page.has_newer:
             newer_text = "Newest"
@@ -351,6 +366,29 @@ class TimelinePanel(QWidget):
             return "Waiting for the first message."
         has_range = query.filter.since_ns is not None or query.filter.until_ns is not None
         return "No rows match in this time range." if has_range else "No rows match."
+
+    # Enlarging
+
+    def _toggle_enlarged(self) -> None:
+        self.setFocus()
+        self._view.navigator.enlarge(None if self._view.viewpoint.is_timeline_enlarged else Pane.TIMELINE)
+
+    def _show_columns(self) -> None:
+        view = self._view
+        columns = None
+        if view.viewpoint.is_timeline_enlarged:
+            columns = fit_columns(view, self.width(), measures_for(self.window().width()).body)
+            self.titles.show_columns(columns, view.latest.noun)
+
+        if columns != self.rows.delegate.columns:
+            self.titles.setVisible(columns is not None)
+            self.rows.delegate.columns = columns
+            self.rows.viewport().update()
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Show the columns that have room."""
+        super().resizeEvent(event)
+        self._show_columns()
 
     # Slots
 
@@ -410,7 +448,7 @@ class TimelinePanel(QWidget):
 
     def _build(self) -> None:
         margins = MARGIN - OUTDENT, 0, 0, 0  # the background of a row is wider than its text
-        self.setLayout(vbox(self.header, self.rows, margins=margins, grows=self.rows))
+        self.setLayout(vbox(self.header, self.titles, self.rows, margins=margins, grows=self.rows))
         self.setFocusProxy(self.rows)
         self.setMinimumHeight(1)
 
@@ -422,6 +460,7 @@ class TimelinePanel(QWidget):
         header = self.header
         header.changed.connect(self.show_query)
         header.faults_chosen.connect(self.incidents_seen)
+        header.enlarge.clicked.connect(self._toggle_enlarged)
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
@@ -439,6 +478,7 @@ class TimelinePanel(QWidget):
         view.navigator.present_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
         view.navigator.viewpoint_changed.connect(self._follow)
+        view.navigator.viewpoint_changed.connect(self._show_columns)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self.show_query)
         view.appearance_changed.connect(rows.viewport().update)

@@ -1,4 +1,4 @@
-"""Paints a line of the timeline: time, symbol, sentence and duration."""
+"""Paints a line of the timeline: time, symbol, sentence and duration, and if it is enlarged, node and type."""
 
 from functools import cache
 from math import ceil
@@ -9,15 +9,18 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPainterStateG
 from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import TimeStyle, age_text, time_text
+from helios_desktop.core.model.formatting import TimeStyle, age_text, count_text, time_text
+from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
 from helios_desktop.qt.style.style_sheet import RADIUS
 from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.timeline.columns import COLUMN_GAP_PX, SYMBOL_PX, Columns
 from helios_desktop.qt.timeline.model import Line, TimelineModel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
+from helios_desktop.qt.widgets.painting import fit_name, measure_text
 from helios_desktop.qt.wording.event_text import lasting_colour
 
 _LOUD_KINDS: Final = frozenset({RowKind.OUTAGES, RowKind.FAULTS, RowKind.ERRORS})
@@ -38,6 +41,7 @@ class RowDelegate(QStyledItemDelegate):
 
     Attributes:
         pointed: The key of the line whose time is under the pointer on a graph, or None.
+        columns: The widths of the columns; None unless the timeline is enlarged.
     """
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
@@ -45,6 +49,7 @@ class RowDelegate(QStyledItemDelegate):
         self._view = view
         self._model = model
         self.pointed: str | None = None
+        self.columns: Columns | None = None
 
     def sizeHint(self, option: QStyleOptionViewItem, _index: Index) -> QSize:
         """Return the height of a line."""
@@ -82,16 +87,11 @@ class RowDelegate(QStyledItemDelegate):
         metrics = QFontMetricsF(plain)
         muted = theme.text_secondary
 
-        time = self._time(row)
-        _write(painter, OUTDENT, area, time, plain, muted)
-        # In the repeated hour of autumn, a time has its UTC offset.
-        widest_time = "by 00:00:00+00:00" if time.count(":") > 2 else "by 00:00:00"
-        left = OUTDENT + metrics.horizontalAdvance(widest_time) + scaled(ICON_PX + 12)
-
+        left = self._draw_columns(painter, line, area, px) + scaled(SYMBOL_PX)
         centre = QPointF(left - scaled(ICON_PX), area.center().y())
         if line.is_inside:
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
-        else:
+        elif row.kind is not RowKind.PERIODIC:  # a dot on each of these would hide the symbols between them
             symbol = _symbol(row)
             if row.is_election:
                 colour = theme.accent
@@ -114,7 +114,7 @@ class RowDelegate(QStyledItemDelegate):
         is_routine = line.is_inside or row.kind in _ROUTINE_KINDS
         font = plain if is_routine else bold
         subject, rest = fitted(
-            subject=view.names.shorten(row.subject),
+            subject=view.names.shorten(self._subject(row)),
             rest=view.names.shorten(row.rest),
             subject_font=font,
             rest_font=plain,
@@ -124,11 +124,55 @@ class RowDelegate(QStyledItemDelegate):
         left += QFontMetricsF(font).horizontalAdvance(f"{subject} ")
         _write(painter, left, area, rest, plain, muted)
 
+    def _draw_columns(self, painter: QPainter, line: Line, area: QRectF, px: int) -> float:
+        """Draw what stands before the symbol, and return the x of its right end."""
+        theme = self._view.theme
+        font = ui_font(px)
+        columns = self.columns or Columns(time=round(measure_text("by 00:00:00", px)))
+
+        time = self._time(line.row)
+        _write(painter, OUTDENT, area, time, font, theme.text_secondary)
+        left: float = OUTDENT + columns.time
+        if time.count(":") > 2:  # in the repeated hour of autumn, a time has its UTC offset
+            left += measure_text("+00:00", px)
+
+        if columns.node and line.nodes:
+            name, colour = self._node(line.nodes, px, columns.node - COLUMN_GAP_PX)
+            _write(painter, left, area, name, font, colour)
+        left += columns.node
+
+        if columns.type:
+            mono = theme.mono
+            text = QFontMetricsF(mono).elidedText(line.row.type, Qt.TextElideMode.ElideRight, columns.type)
+            _write(painter, left, area, text, mono, theme.text_secondary)
+        return left + columns.type
+
+    def _node(self, nodes: tuple[str, ...], px: int, room_px: int) -> tuple[str, QColor]:
+        """Return a node's name and the colour of its card. Several are only counted, as the sentence names them."""
+        view = self._view
+        theme = view.theme
+        if len(nodes) > 1:
+            return count_text(len(nodes), view.latest.noun), theme.text_secondary
+
+        (node,) = nodes
+        name = fit_name(view.names, node, px, room_px, QFont.Weight.Normal)
+        colour = member_colours([*view.latest.role_spans, *view.latest.members]).get(node)
+        return name, theme.text_secondary if colour is None else theme.member_colour(colour)
+
+    def _subject(self, row: Row) -> str:
+        """Return the beginning of the sentence, without a label that only repeats the column of the node."""
+        if self.columns is not None and self.columns.node and len(row.nodes) == 1:
+            return row.subject.removeprefix(f"{row.nodes[0]}: ")
+        return row.subject
+
     def _time(self, row: Row) -> str:
         view = self._view
         if view.times is TimeStyle.RELATIVE:
             return age_text(view.end_ns - row.at_ns)
-        return time_text(row.at_ns, view.times)
+
+        # The beginning of a fault or an outage is not known to the millisecond.
+        has_milliseconds = self.columns is not None and row.event is not None
+        return time_text(row.at_ns, view.times, digits=3 if has_milliseconds else 0)
 
 
 def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_px: float) -> tuple[str, str]:

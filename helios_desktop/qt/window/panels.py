@@ -31,6 +31,7 @@ from helios_desktop.qt.status.node_cards import NodeCards
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
@@ -50,7 +51,7 @@ _SPLIT: Final = "splitter"
 
 
 def _splitter() -> QSplitter:
-    splitter = QSplitter(Qt.Orientation.Vertical, handleWidth=1, childrenCollapsible=False)
+    splitter = QSplitter(Qt.Orientation.Vertical, handleWidth=3, childrenCollapsible=False)
     splitter.setProperty("kind", "panes")
     return splitter
 
@@ -112,8 +113,9 @@ class Panels(QWidget):
         pacer.add(self.header, self.header.refresh)
         pacer.add(self.header, self.banner.refresh)
         pacer.add(self.demo.leader, self.demo.refresh_leader)
-        for panel in (self.nodes, self.charts, self.timeline, self.side):
-            pacer.add(panel, panel.refresh)
+        for panel in (self.nodes, self.charts, self.timeline):
+            pacer.add(self._main, panel.refresh)
+        pacer.add(self.side, self.side.refresh)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions of the timeline and the graphs."""
@@ -188,12 +190,13 @@ class Panels(QWidget):
     def add_actions(self, commands: Commands) -> None:
         """Add *Incident report*, *Copy as text* and *Bookmark* to the *Why?* page and the event details. Call it once.
 
-        The timeline's search field gets the tool tip of its action.
+        The timeline's search field and its button *Enlarge* get the tool tips of their actions.
 
         Args:
-            commands: Must have the actions `recording.report`, `notes.bookmark` and `timeline.find`.
+            commands: Must have the actions `recording.report`, `notes.bookmark` and those of the timeline.
         """
         commands.explain(self.timeline.header.search, "timeline.find")
+        commands.explain(self.timeline.header.enlarge, "timeline.enlarge")
         for page in (self.why, self.inspector):
             page.add_action("Incident report…", commands["recording.report"])
             page.add_button("Copy as text", page.copy_text)
@@ -260,8 +263,16 @@ class Panels(QWidget):
             self.splitter.insertWidget(0, self._graphs_pane)
             self._lists.setDirection(QBoxLayout.Direction.LeftToRight)
 
+    def _follow_enlarged(self, before: Viewpoint) -> None:
+        is_enlarged = self._view.viewpoint.is_timeline_enlarged
+        if is_enlarged != before.is_timeline_enlarged:
+            self._graphs_pane.setHidden(is_enlarged)
+            self.splitter.refresh()  # the handle needs its room before the rest is shared
+            self._share_height()
+
     def reset_layout(self) -> None:
-        """Forget where the user has dragged the splitters."""
+        """Forget where the user has dragged the splitters, and restore what is enlarged."""
+        self._view.navigator.enlarge(None)
         self._settings.remove(_SPLIT)
         self.side.forget_width()
         self._share_height()
@@ -317,10 +328,11 @@ class Panels(QWidget):
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
         has_room = self._is_wide or self.side.isHidden()
-        list_px = graph_list_width(width) if has_room and has_metrics else 0
+        shows_graphs = self._view.has_graphs and not self._view.viewpoint.is_timeline_enlarged
+        list_px = graph_list_width(width) if shows_graphs and has_room and has_metrics else 0
 
         self.graph_list.pane.setVisible(list_px > 0)
-        self.timeline.header.more_graphs.setVisible(not list_px and self._view.has_graphs)
+        self.timeline.header.more_graphs.setVisible(shows_graphs and not list_px)
         self.graph_list.pane.setMinimumWidth(0 if self._is_wide else list_px)
         self.graph_list.pane.setMaximumWidth(width if self._is_wide else list_px)
 
@@ -363,7 +375,7 @@ class Panels(QWidget):
             pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter
             self.splitter.addWidget(pane)
         self._arrange(is_wide=False)
-        self._main.setLayout(vbox(self.nodes, self.splitter, gap=4, margins=(0, 6, 0, 0), grows=self.splitter))
+        self._main.setLayout(vbox(self.nodes, self.splitter, gap=4, margins=(0, 4, 0, 0), grows=self.splitter))
         self.setLayout(hbox(self.side.splitter))
 
     def _connect_signals(self) -> None:
@@ -372,6 +384,7 @@ class Panels(QWidget):
             view.time_changed.connect(part.refresh)
         view.leaving_cluster.connect(self._leave_cluster)
         view.source_changed.connect(self.timeline.show_source)
+        view.navigator.viewpoint_changed.connect(self._follow_enlarged)
 
         self.side.installEventFilter(self)
         self.splitter.installEventFilter(self)

@@ -147,7 +147,7 @@ def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: Timeli
         (700, False, False, ""),
         (900, False, True, ""),
         (910, True, False, ""),
-        (1_000, True, True, "Filter"),
+        (1_100, True, True, "Filter"),
     ):
         header.more_graphs.setVisible(has_more)
         header.resize(scaled(width), 100)

@@ -50,6 +50,7 @@ class RandomUser:
             self._turn_wheel: 2,
             self._press_key: 4,
             self._use_context_menu: 2,
+            self._toggle_timeline: 1,
             self._type_filter: 0.5,
             self._resize: 0.3,
         }
@@ -142,6 +143,13 @@ class RandomUser:
             self.note(f"choose {entry.text()}")
             menu.setActiveAction(entry)
             await self.press("Return", menu)
+
+    async def _toggle_timeline(self) -> None:
+        if self._random.random() < 0.5:
+            await self.press("Ctrl+T")
+        else:
+            at = self._point_at("click", self._window.panels.timeline.header.enlarge)
+            QTest.mouseClick(self._window.windowHandle(), LEFT, NO_MODIFIER, at)
 
     async def _type_filter(self) -> None:
         await self.press("Ctrl+F")

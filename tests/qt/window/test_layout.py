@@ -66,10 +66,12 @@ async def test_seven_nodes_leave_five_rows_and_both_graphs(qapp: QApplication, t
 
 
 @pytest.mark.slow
-async def test_splitter_can_be_seen(qapp: QApplication) -> None:
+async def test_splitter_is_a_line_with_a_grip(qapp: QApplication) -> None:
     async with staged(qapp, STATES["live"], DARK) as stage:
         handle = stage.window.panels.splitter.handle(1).grab().toImage()
-        assert handle.pixelColor(handle.rect().center()) == DARK.hairline
+        centre = handle.rect().center()
+        assert handle.pixelColor(100, centre.y()) == DARK.hairline
+        assert handle.pixelColor(centre).lightness() > DARK.mark.lightness()
 
 
 @pytest.mark.slow

@@ -53,6 +53,7 @@ async def appearance(window: MainWindow) -> dict[str, object]:
         "lines": {graph.definition.key: [shown.line.name for shown in graph.lines] for graph in charts.graphs},
         "rows": [line.row.text for line in timeline.model.lines[:30]],
         "list": (timeline.rows.selected_rows(), timeline.rows.verticalScrollBar().value()),
+        "enlarged": (charts.isVisible(), timeline.titles.isVisible(), timeline.header.enlarge.accessibleName()),
         "side panel": panels.side.isVisible(),
         "export": export,
     }

@@ -1,0 +1,127 @@
+"""The timeline can take the place of the graphs, and gets back the rows that a notice took."""
+
+import re
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.timeline.row import RowKind
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.fakes import FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.steps import loaded
+from tests.support.waiting import until
+from tests.tools.gallery.painted import listening
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+async def window(window: MainWindow, recorded: FakeCluster) -> MainWindow:
+    """Show a cluster that lost its leader. The newest row is a snapshot."""
+    window.resize(1366, 700)
+    recorded.frame("node2", "snapshot", {"index": 2_000})
+    recorded.wait(2)
+    show(window.view, recorded.monitor)
+    await settle(window)
+    return window
+
+
+async def settle(window: MainWindow) -> None:
+    await loaded(window)
+    for _level in range(3):
+        QApplication.sendPostedEvents()
+
+
+def painted_rows(window: MainWindow) -> str:
+    rows = window.panels.timeline.rows
+    with listening(window) as texts:
+        rows.grab()
+    return "|".join(written.text for written in texts)
+
+
+@pytest.mark.parametrize("size", [(1366, 700), (2560, 1440)])
+async def test_key_enlarges_and_escape_restores(window: MainWindow, size: tuple[int, int]) -> None:
+    panels = window.panels
+    window.resize(*size)
+    await settle(window)
+    before = panels.timeline.size(), panels.charts.size(), painted_rows(window)
+
+    user.press(window, "Ctrl+T")
+    await settle(window)
+    assert panels.timeline.size() == panels.splitter.size()
+    assert panels.timeline.rows.hasFocus()
+
+    user.press(window, "Esc")
+    await settle(window)
+    assert (panels.timeline.size(), panels.charts.size(), painted_rows(window)) == before
+
+
+async def test_rows_have_node_and_type_and_only_messages_have_milliseconds(window: MainWindow) -> None:
+    user.press(window, "Ctrl+T")
+    await settle(window)
+    assert re.search(r":\d\d\.\d{3}\|node2\|snapshot\|", painted_rows(window))
+    assert re.search(r":\d\d\|node\d\|fault\|", painted_rows(window))
+
+    window.resize(640, 480)
+    await settle(window)
+    assert "|node2|" in painted_rows(window)
+    assert "|snapshot|" not in painted_rows(window)
+
+
+async def test_periodic_message_names_its_node_once(window: MainWindow) -> None:
+    user.click(window.panels.timeline.header.chips.buttons[RowKind.PERIODIC])
+    await settle(window)
+    assert "|node2: " in painted_rows(window)
+
+    user.press(window, "Ctrl+T")
+    await settle(window)
+    assert "|node2|status|" in painted_rows(window)
+    assert "|node2:" not in painted_rows(window)
+
+
+async def test_enlarging_keeps_the_selection_and_the_side_panel(window: MainWindow) -> None:
+    panels = window.panels
+    timeline = panels.timeline
+    user.click_row(timeline.rows, timeline.model.index(0))
+    await settle(window)
+    row = timeline.rows.current
+    assert row is not None
+
+    for name, shows_graphs in (("Restore the timeline", False), ("Enlarge the timeline", True)):
+        user.click(timeline.header.enlarge)
+        await settle(window)
+        assert timeline.header.enlarge.accessibleName() == name
+        assert panels.charts.isVisible() is shows_graphs
+        assert timeline.rows.current == row
+        assert panels.side.isVisible()
+
+
+async def test_range_to_save_follows_the_present_without_graphs(window: MainWindow, recorded: FakeCluster) -> None:
+    user.press(window, "Ctrl+T")
+    await settle(window)
+    recorded.wait(30)
+    window.pacer.refresh()
+    assert window.panels.charts.visible_ns()[1] >= window.view.end_ns
+
+
+async def test_notice_of_a_saved_file_goes_unless_it_is_pointed_at(window: MainWindow) -> None:
+    banner = window.panels.banner
+    rows = window.panels.timeline.rows
+    height = rows.height()
+    window.view.file_written.emit("Saved.", Path("rows.csv"))
+    await until(lambda: rows.height() < height)
+
+    user.point(banner.open_file)
+    (timer,) = banner.findChildren(QTimer)
+    timeouts = []
+    timer.timeout.connect(lambda: timeouts.append(banner.text))
+    timer.setInterval(1)
+    await until(lambda: timeouts)
+    assert banner.text == "Saved."
+
+    user.point(rows)
+    await until(lambda: rows.height() == height)
+    assert banner.text == ""
