@@ -22,7 +22,7 @@ class DemoOptions:
         seed: The seed of the simulation; None for a random seed.
         speed: Simulated seconds per second, 1 to 50.
         has_random_faults: Whether nodes join, crash and transfer leadership at random.
-        has_past: Whether the simulation begins about three minutes ago. The cluster is then paused until the first
+        has_past: Whether the simulation begins about five minutes ago. The cluster is then paused until the first
             monitor has read the observations of those minutes.
     """
 

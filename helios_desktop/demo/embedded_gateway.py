@@ -49,7 +49,7 @@ async def embedded_gateway(
         seed: The seed of the simulation; None for a random seed.
         has_random_faults: Whether nodes join, crash and transfer leadership at random.
         speed: Simulated seconds per second.
-        has_past: Whether the simulation begins about three minutes ago. It is then paused until the caller has read all
+        has_past: Whether the simulation begins about five minutes ago. It is then paused until the caller has read all
             of `EmbeddedGateway.past.observations`.
 
     Yields:

@@ -1,4 +1,4 @@
-"""The three minutes before the demo opens, simulated at full speed: the leader crashes, and later a node is slow."""
+"""The five minutes before the demo opens, simulated at full speed: the leader crashes, and later a node is slow."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -10,12 +10,13 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_protocol.timestamps import NS, EpochNs
 
-PAST_S: Final = 165
-"""This is a little less than the range of three minutes, so that the graphs choose that one, and are full."""
-CRASH_S: Final = 30
-RESTART_S: Final = 55
-SLOW_S: Final = 85
-_FAST_S: Final = 120
+PAST_S: Final = 300
+"""This fills the graphs' range of five minutes."""
+CRASH_S: Final = 160
+"""The first fault also stays in that range for this long after the start."""
+RESTART_S: Final = 185
+SLOW_S: Final = 215
+_FAST_S: Final = 250
 _DELAY_MS: Final = 200
 _PERIOD_S: Final = 5
 """Statuses come this often, and here also latencies and ticks: 1 s would triple the time of the start."""
@@ -27,7 +28,7 @@ _SETTLED_S: Final = 10
 
 
 class SimulatedPast:
-    """Simulates about three minutes of history, so that the demo opens with incidents to show.
+    """Simulates about five minutes of history, so that the demo opens with incidents to show.
 
     In that time, the leader crashes and restarts, and its messages are delayed for a while.
 

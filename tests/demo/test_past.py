@@ -1,4 +1,4 @@
-"""The demo opens with three minutes that the simulation has run, and the live part continues them."""
+"""The demo opens with five minutes that the simulation has run, and the live part continues them."""
 
 import asyncio
 import time

@@ -106,8 +106,14 @@ class VisibleRange(QObject):
             is_short = last_s - first_s <= self.length_s
             return EVERYTHING if is_short or self._opens_whole else self.length_s
 
-        if self._is_chosen:
+        if self._is_chosen or self._data_s >= self.length_s:
             return self.length_s
+
+        monitor = self._view.live
+        if monitor is not None and monitor.config.past is not None:
+            # The demo has a past in order to fill the graphs, so a longer range waits until it is full, too.
+            return max((step for step in _STEPS_S if step <= self._data_s), default=self.length_s)
+
         room_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
         return min(self.length_s, room_s)
 

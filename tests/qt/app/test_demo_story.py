@@ -3,6 +3,7 @@
 import pytest
 
 from helios_desktop.demo.demo_cluster import DemoOptions
+from helios_desktop.demo.past import CRASH_S
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_protocol.timestamps import NS
@@ -55,3 +56,21 @@ async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program:
         assert "healthy" not in header.headline.text.lower(), at_s - spike[0]
     click(header.pause)
     assert header.headline.text == "Healthy"
+
+
+@pytest.mark.slow
+async def test_graphs_stay_full_and_keep_the_faults_for_a_minute(host: WindowHost, program: Program) -> None:
+    program.demo_options = DemoOptions(seed=0, has_past=True)
+    view = host.window.view
+    charts = host.window.panels.charts
+    await host.start_demo()
+    await until(lambda: not drawn(charts).is_loading and samples(charts))
+    first_s, _last_s = charts.known_s
+    assert charts.scale.since_ns / NS >= first_s
+
+    for later_s, length_s in ((0, 300), (60, 300), (300, 600)):
+        now_ns = view.end_ns + later_s * NS
+        charts.range.fit_to_data(now_ns)
+        start_s, end_s = charts.range.visible(now_ns, 900)
+        assert round(end_s - start_s) == length_s
+        assert first_s <= start_s < first_s + CRASH_S

@@ -62,7 +62,7 @@ METHODS: Final = {
     "busy-window": "The window under load for ten seconds, with all panels visible and everything recorded.",
     "start": (
         "The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it "
-        "simulates and records its first three minutes."
+        "simulates and records its first five minutes."
     ),
     "idle": (
         "A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it "

@@ -104,7 +104,7 @@ def measure(is_tiny: bool) -> list[Figure]:
     peer = Peer("a bare window", statistics.median(bare))
     return [
         Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
-        Figure("process start to live demo data", statistics.median(live), "s", most=3, peer=peer),
+        Figure("process start to live demo data", statistics.median(live), "s", most=3.3, peer=peer),
     ]
 
 
