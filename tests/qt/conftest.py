@@ -2,7 +2,7 @@
 
 import asyncio
 import gc
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from pathlib import Path
 
 import pytest
@@ -17,6 +17,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
+from tests.support.qt.stray_windows import stray_windows
 from tests.support.recordings import journal, written
 from tests.support.window import main_window
 
@@ -49,6 +50,17 @@ def qapp(qapp: QApplication) -> QApplication:
 def _no_automatic_collection() -> None:
     """Collect cycles only after the test, in this thread: Qt crashes if another one destroys a window (`qt.loop`)."""
     gc.disable()
+
+
+@pytest.fixture(autouse=True)
+def _no_stray_windows(request: pytest.FixtureRequest) -> Iterator[None]:
+    if "qapp" not in request.fixturenames:
+        yield
+        return
+
+    with stray_windows(request.getfixturevalue("qapp")) as strays:
+        yield
+    assert not strays, "these were shown before they had a parent, so each flashed up as a window"
 
 
 @pytest.fixture

@@ -69,7 +69,6 @@ class SettingRow(QWidget):
         self.error.setVisible(bool(self.error.text()))
 
     def _build(self) -> None:
-        self.about.setVisible(bool(self.setting.about))
         self.back.setAccessibleName(f"Reset to default: {self.setting.title}")
         self.back.setProperty("kind", "back")
         self.back.setAutoDefault(False)
@@ -80,6 +79,7 @@ class SettingRow(QWidget):
         words = vbox(hbox(self.title, self.back, None, gap=PAD), self.about, self.error, None)
         line = hbox(words, self._control_and_unit(), gap=PADDING, margins=(0, 6, 0, 7), grows=words)
         self.setLayout(vbox(make_rule(), line))
+        self.about.setVisible(bool(self.setting.about))  # only now: without a parent it would be a window
 
     def _control_and_unit(self) -> QBoxLayout:
         row = hbox()
