@@ -39,7 +39,7 @@ WIDE: Final = 880
 """These are the widths of dialogs, in pixels at the usual font size."""
 PADDING: Final = 24
 GUTTER: Final = 112
-"""This is the width of the labels before fields."""
+"""This is the least width of the labels before fields."""
 _FIELD: Final = 30
 _FRAME: Final = QSize(16, 48)
 """This leaves room for the borders and the title bar, whose size is unknown until the window is shown."""
@@ -219,7 +219,8 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
     """
     label = make_label(text, kind="dim")
     label.setBuddy(field)
-    label.setFixedSize(GUTTER, _FIELD)
+    label.setFixedHeight(_FIELD)
+    label.setMinimumWidth(max(GUTTER, label.sizeHint().width() + PAD))
     field.setMinimumHeight(_FIELD)
     form.addRow(label, vbox(field) if layout is None else layout)
 

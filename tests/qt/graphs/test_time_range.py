@@ -9,6 +9,7 @@ import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QPoint, QSettings, Qt, QTimer
 from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QLabel
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.projection import blank_projection
@@ -343,6 +344,16 @@ def test_wheel_zooms_no_further_than_a_week_or_a_second(panel: GraphsPanel, live
         user.turn_wheel(stack(panel).viewport(), notches)
     assert round(drawn(panel).scale.span_ns / NS) == (1 if notches > 0 else 604_800)
     assert panel.scale.until_ns <= live.now_ns + NS
+
+
+def test_dialog_cuts_no_label_in_a_zone_with_a_long_name(panel: GraphsPanel) -> None:
+    shown = START_S, START_S + 60
+    with mock.patch("helios_desktop.qt.graphs.time_range.zone_label", return_value="local, UTC+05:45"):
+        dialog = RangeDialog(panel, panel.range, shown, shown, TimeStyle.LOCAL)
+    dialog.show()
+    labels = [label for label in dialog.findChildren(QLabel) if label.isVisible()]
+    assert [label.width() >= label.sizeHint().width() for label in labels] == [True, True]
+    dialog.reject()
 
 
 def test_typed_range_ends_at_the_present_and_needs_data(panel: GraphsPanel, live: FakeCluster) -> None:
