@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QAbstractButton, QMainWindow
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.commands import SEARCH_KEYS, Commands, Menus
-from helios_desktop.qt.commands.help_dialogs import DocsDialog, about_box
+from helios_desktop.qt.commands.help_dialogs import about_box, open_docs
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.palette_entries import PALETTE, Source, action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
@@ -91,7 +91,7 @@ class CommandController:
         )
 
     def _show_docs(self) -> None:
-        bring_up(self._window.findChild(DocsDialog) or DocsDialog(self._window))
+        open_docs(self._window)
 
     def _show_about(self) -> None:
         about_box(self._window).open()

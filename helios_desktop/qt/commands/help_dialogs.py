@@ -1,18 +1,27 @@
 """The documentation, which also works without a network, and *About*."""
 
 import platform
+import re
 from importlib.resources import files
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QSignalBlocker, Qt, QUrl, qVersion
+from PySide6.QtCore import QSignalBlocker, QSize, Qt, QUrl, qVersion
 from PySide6.QtGui import QImage, QTextDocument
-from PySide6.QtWidgets import QDialog, QHBoxLayout, QListWidget, QMessageBox, QTextBrowser, QWidget
+from PySide6.QtWidgets import QDialog, QHBoxLayout, QListWidget, QListWidgetItem, QMessageBox, QTextBrowser, QWidget
 
 from helios_desktop.core.system.version import program_version
-from helios_desktop.qt.widgets.dialogs import resize_to_screen
+from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.style_sheet import SMALL
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.dialogs import bring_up, resize_to_screen
+from helios_desktop.qt.widgets.painting import SEMIBOLD
 
-_PAGES: Final = ("window.md", "tutorial.md", "how-to/*.md", "explanation/*.md", "rules.md", "reference/*.md")
+GUIDE: Final = "window.md"
+TUTORIAL: Final = "tutorial.md"
+_GROUP: Final = re.compile(r"^:caption: (.+)\n(?::.*\n)*([^`]*)", re.MULTILINE)
+"""This matches the caption and the entries of a `toctree` in the index, and skips its other options."""
+_HEADING_PX: Final = 28
 _PICTURE_PX: Final = 720
 
 
@@ -32,7 +41,7 @@ class DocsDialog(QDialog):
     """Shows the program's documentation. The dialog is deleted when it closes.
 
     Attributes:
-        pages: The list of page titles.
+        pages: The list of page titles, in the groups of the index.
         text: Shows the selected page.
     """
 
@@ -40,8 +49,7 @@ class DocsDialog(QDialog):
         super().__init__(parent)
         self.setWindowTitle("Documentation")
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        paths = [path for pattern in _PAGES for path in sorted(_docs_folder().glob(pattern))]
-        self._urls = [QUrl.fromLocalFile(path) for path in paths]
+        self._items: dict[Path, QListWidgetItem] = {}
 
         self.pages = QListWidget()
         self.text = _Page(openExternalLinks=True)
@@ -50,26 +58,50 @@ class DocsDialog(QDialog):
         self.pages.setAccessibleName("Pages")
         self.text.setAccessibleName("Page")
         self.text.setProperty("kind", "docs")
-        self.pages.addItems([_title(path) for path in paths])
+        for caption, paths in _read_index().items():
+            self._add_group(caption, paths)
 
         row = QHBoxLayout(self)
         row.addWidget(self.pages, 1)
         row.addWidget(self.text, 3)
 
-        self.pages.currentRowChanged.connect(self._show_page)
+        self.pages.currentItemChanged.connect(self._load_page)
         self.text.sourceChanged.connect(self._select_page)
         self.text.ensurePolished()
-        self.pages.setCurrentRow(0)
+        self.show_page(GUIDE)
         resize_to_screen(self, 1080, 720)
 
-    def _show_page(self, row: int) -> None:
-        self.text.setSource(self._urls[row])
+    def show_page(self, name: str) -> None:
+        """Show the page with this path below the docs, such as `TUTORIAL`."""
+        self.pages.setCurrentItem(self._items[_docs_folder() / name])
+
+    def _add_group(self, caption: str, paths: list[Path]) -> None:
+        heading = QListWidgetItem(caption, self.pages)
+        heading.setFlags(Qt.ItemFlag.NoItemFlags)
+        heading.setFont(ui_font(SMALL, SEMIBOLD))
+        heading.setTextAlignment(Qt.AlignmentFlag.AlignBottom)
+        heading.setSizeHint(QSize(0, scaled(_HEADING_PX)))
+
+        for path in paths:
+            item = QListWidgetItem(_title(path), self.pages)
+            item.setData(Qt.ItemDataRole.UserRole, QUrl.fromLocalFile(path))
+            self._items[path] = item
+
+    def _load_page(self, item: QListWidgetItem) -> None:
+        self.text.setSource(item.data(Qt.ItemDataRole.UserRole))
 
     def _select_page(self, url: QUrl) -> None:
-        page = QUrl.fromLocalFile(url.toLocalFile())
-        if page in self._urls:
+        item = self._items.get(Path(url.toLocalFile()))
+        if item is not None:
             with QSignalBlocker(self.pages):  # otherwise a link to a section would end at the top of its page
-                self.pages.setCurrentRow(self._urls.index(page))
+                self.pages.setCurrentItem(item)
+
+
+def open_docs(window: QWidget) -> DocsDialog:
+    """Open the documentation of `window`, or raise it if it is open, and return it."""
+    dialog = window.findChild(DocsDialog) or DocsDialog(window)
+    bring_up(dialog)
+    return dialog
 
 
 class _Page(QTextBrowser):
@@ -85,6 +117,16 @@ def _docs_folder() -> Path:
     """Return the copy in the wheel, or else the folder of the checkout."""
     resources = Path(str(files("helios_resources")))
     return resources / "docs" if (resources / "docs").is_dir() else resources.parents[1] / "docs"
+
+
+def _read_index() -> dict[str, list[Path]]:
+    """Return the pages by the caption of their group, in the order of the index."""
+    folder = _docs_folder()
+    index = (folder / "index.md").read_text("utf-8")
+    groups = {}
+    for caption, entries in _GROUP.findall(index):
+        groups[caption] = [path for entry in entries.split() for path in sorted(folder.glob(f"{entry}.md"))]
+    return groups
 
 
 def _title(page: Path) -> str:

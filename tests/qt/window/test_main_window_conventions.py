@@ -37,6 +37,18 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
     assert [box.text() for box in watching.findChildren(QMessageBox)] == [f"Helios Desktop {program_version()}"]
 
 
+@pytest.mark.slow
+async def test_docs_have_the_groups_of_their_index_and_keys_skip_the_headings(window: MainWindow) -> None:
+    choose_action(window.commands["help.docs"])
+    (docs,) = window.findChildren(DocsDialog)
+    items = [docs.pages.item(row) for row in range(docs.pages.count())]
+    headings = [item.text() for item in items if not item.flags()]
+    assert headings[:3] == ["Begin here", "How to", "etcd and the recorder"]
+
+    press(docs, "Down")
+    assert docs.text.source().fileName() == "install.md"
+
+
 async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) -> None:
     for letter in f"{string.ascii_letters} ?":
         QTest.keyClicks(watching, letter)
