@@ -206,7 +206,7 @@ main(sys.argv[1:])
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
     assert code == 0
-    assert out == "Watch a Helios cluster\n['Inter']\n"
+    assert out == "Helios Desktop\n['Inter']\n"
 
 
 @pytest.mark.slow

@@ -20,6 +20,7 @@ class ActionContext:
         in_front: What *Close* closes, such as `the recording`; "" for nothing.
         is_start_page: The page with the saved clusters is shown.
         is_demo: The shown cluster is the demo of this program.
+        is_helios: The shown cluster, live or recorded, is a Helios cluster.
         compares_data: The members of the cluster can compute a hash of their data.
     """
 
@@ -30,6 +31,7 @@ class ActionContext:
     in_front: str = ""
     is_start_page: bool = False
     is_demo: bool = False
+    is_helios: bool = False
     compares_data: bool = False
 
 
@@ -118,6 +120,7 @@ class Action:
         dynamic_title: Returns a title that depends on the context; "" for `title`.
         is_on: Makes the action checkable, and returns whether it is checked. Called each time the action is shown.
         synonyms: Other search terms, separated by spaces.
+        is_for_etcd: The menus leave the action out while a Helios cluster is shown. The palette still finds it.
     """
 
     id: str
@@ -130,6 +133,7 @@ class Action:
     dynamic_title: Callable[[ActionContext], str] | None = None
     is_on: Callable[[], bool] | None = None
     synonyms: str = ""
+    is_for_etcd: bool = False
 
 
 def plain_title(title: str) -> str:

@@ -118,6 +118,7 @@ class Commands(QObject):
             qt_action.setText(self._title_with_mnemonic(action))
             qt_action.setToolTip(disabled_reason or action.tip or self.title(action))
             qt_action.setEnabled(not disabled_reason)
+            qt_action.setVisible(not (action.is_for_etcd and self._context.is_helios))
         for widget, name in self._explained:
             self._explain(widget, name)
 

@@ -101,6 +101,7 @@ class ConnectController:
                 self.ask_for_logs,
                 MenuSection.RECORDINGS,
                 synonyms="etcd logs journalctl import past incident",
+                is_for_etcd=True,
             )
 
         yield Action(
@@ -131,6 +132,7 @@ class ConnectController:
             tip="Each member reads its whole database for that.",
             needs=needs_data_hashes,
             synonyms="hash corrupt corruption checksum inconsistent",
+            is_for_etcd=True,
         )
 
     # Commands

@@ -59,6 +59,7 @@ QPushButton:disabled, QToolButton:disabled, QComboBox:disabled {
 QPushButton:focus, QToolButton:focus, QComboBox:focus { border-color: ${accent}; outline: none; }
 ToolButton, ToolButton:checked { background: transparent; color: ${text_secondary}; }
 ToolButton[kind="title"] { color: ${text}; font-weight: 600; }
+ToolButton[kind="link"] { color: ${accent}; }
 ToolButton[kind="warning"] { color: ${warning_text}; }
 ToolButton[kind="filled"] { background: ${dialog_button}; color: ${text}; }
 ToolButton:hover { background: ${mark}; color: ${text}; }
@@ -66,6 +67,9 @@ ToolButton[kind="primary"] { background: ${text}; color: ${background}; }
 ToolButton:disabled { background: transparent; color: ${text_tertiary}; }
 RowButton, RowButton:disabled { background: transparent; border-radius: ${gap}px; }
 RowButton:hover, RowButton[kind="selected"] { background: ${surface}; }
+StartChoice, StartChoice:disabled { background: ${surface}; border: 1px solid ${hairline}; }
+StartChoice:hover { border-color: ${text_tertiary}; }
+StartChoice ToolButton[kind="filled"] { background: ${mark}; }
 FaultButton { text-align: left; padding: 5px ${gap}px; }
 FaultButton[kind="on"] { background: ${text}; color: ${background}; }
 QPushButton[kind="muted"] { background: transparent; color: ${text_secondary}; }

@@ -45,6 +45,7 @@ def action_context(view: ViewContext) -> ActionContext:
     else:
         in_front = _IN_FRONT[type(shown)]
 
+    compares_data = monitor is not None and monitor.can_compare_data
     return ActionContext(
         is_watching=source is not None,
         is_connected=monitor is not None,
@@ -53,7 +54,8 @@ def action_context(view: ViewContext) -> ActionContext:
         in_front=in_front,
         is_start_page=isinstance(shown, OnStartPage),
         is_demo=view.demo is not None,
-        compares_data=monitor is not None and monitor.can_compare_data,
+        is_helios=source is not None and source.state.noun == "node" and not compares_data,
+        compares_data=compares_data,
     )
 
 

@@ -20,6 +20,7 @@ from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.commands.actions import Action, MenuSection
+from helios_desktop.qt.commands.help_dialogs import GUIDE, TUTORIAL, open_docs
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.playback.playback_controller import PlaybackController
@@ -81,18 +82,19 @@ class StartController:
         page.duplicate_requested.connect(lambda saved_cluster: self._change(partial(self._duplicate, saved_cluster)))
         page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._remove, saved_cluster)))
         page.undo.clicked.connect(lambda: self._change(self._undo_removal))
-        page.recording_requested.connect(playback_controller.open)
+        page.recording.clicked.connect(lambda _is_checked: playback_controller.open())
         page.file_requested.connect(playback_controller.open)
+        page.tutorial.clicked.connect(lambda: open_docs(page.window()).show_page(TUTORIAL))
+        page.guide.clicked.connect(lambda: open_docs(page.window()).show_page(GUIDE))
         page.example.clicked.connect(self._show_example)
         page.settings.clicked.connect(settings_controller.show_settings)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the action that opens the example of an etcd incident; empty without support for etcd.
-
-        The start page itself offers the example only until a cluster is saved.
-        """
+        """Return the action that opens the example of an etcd incident; empty without support for etcd."""
         text = "Open the example o&f an etcd incident"
-        action = Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk")
+        action = Action(
+            "recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk", is_for_etcd=True
+        )
         return () if member_source() is None else (action,)
 
     def refresh(self) -> None:

@@ -59,7 +59,7 @@ async def push_examples(guide: GuideServer, window: MainWindow) -> None:
 
 async def test_launch_offers_the_demo_and_a_connection(host: WindowHost) -> None:
     window = host.window
-    await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
+    await until(lambda: window.start_page.headline[0] == "Helios Desktop")
     assert window.start_page.demo.isVisible()
     assert window.start_page.connect_.isVisible()
     press(window, "Ctrl+Q")

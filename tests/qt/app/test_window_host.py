@@ -123,7 +123,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     await starting
     assert window.view.health.headline == "Healthy"
     press(window, "Ctrl+W")
-    await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
+    await until(lambda: window.start_page.headline[0] == "Helios Desktop")
 
 
 async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp_path: Path) -> None:
@@ -197,6 +197,7 @@ async def test_calm_time_of_logs_points_to_their_warnings(host: WindowHost) -> N
 async def test_example_is_a_command_too(host: WindowHost) -> None:
     choose_action(host.window.commands["recording.example"])
     await until(lambda: host.window.view.replay is not None and host.window.panels.charts.range.is_whole)
+    assert host.window.commands["cluster.logs"].isVisible()
 
 
 @pytest.mark.parametrize("later", ["", "The file was saved."])

@@ -11,7 +11,7 @@ from helios_desktop.etcd.choices import ETCD
 from helios_desktop.etcd.logs import _COMMANDS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.fakes import FakeHost
+from tests.support.fakes import FakeCluster, FakeHost, show
 from tests.support.qt import user
 from tests.support.qt.user import opened
 from tests.support.systems import posix_shell
@@ -57,4 +57,18 @@ async def test_logs_are_opened_without_a_connection_test(window: MainWindow) -> 
         user.click(dialog.form.choices.buttons[choice])
         assert dialog.accept_button.text() == button
         assert dialog.test.button.isVisible() == has_test
+    dialog.reject()
+
+
+@pytest.mark.slow
+async def test_helios_cluster_has_the_logs_only_in_the_palette(window: MainWindow, live: FakeCluster) -> None:
+    show(window.view, live.monitor)
+    absent = {action.id for action in window.commands if not window.commands[action.id].isVisible()}
+    assert absent == {"cluster.logs", "cluster.compare_data", "recording.example"}
+
+    user.press(window, "Ctrl+K")
+    user.fill(window.command_controller.palette.field, "Open log files")
+    user.press(window, "Return")
+    dialog = await opened(window, ConnectDialog)
+    assert dialog.has_logs
     dialog.reject()

@@ -10,7 +10,9 @@ from PySide6.QtTest import QTest
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.system.threads import is_cancelled
+from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
+from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window import start_page
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
@@ -33,16 +35,26 @@ def save(window: MainWindow, host: FakeHost, *saved_clusters: SavedCluster) -> N
 
 async def test_first_start_offers_three_choices_and_an_example(window: MainWindow) -> None:
     page = window.start_page
-    assert page.headline[0] == "Watch a Helios cluster"
+    assert page.headline[0] == "Helios Desktop"
     for choice in (page.demo, page.connect_, page.recording, page.example):
         assert choice.isVisible()
+    await until(lambda: page.version.text() == f"Version {program_version()}")
+
+
+@pytest.mark.slow
+async def test_links_open_their_pages_of_the_docs(window: MainWindow) -> None:
+    page = window.start_page
+    for link, title in ((page.tutorial, "Try the demo"), (page.guide, "A guide to the window")):
+        click(link)
+        (docs,) = window.findChildren(DocsDialog)
+        assert docs.text.toPlainText().startswith(title)
 
 
 async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost) -> None:
     await host.secrets.set("prod", "token", "abc")
     save(window, host, PROD, STAGE)
     page = window.start_page
-    assert page.headline[0] == "Saved clusters"
+    await until(lambda: 0 < page.saved_clusters[-1].y() < page.demo.y())
     page.take_focus()
     assert [row.is_selected for row in page.saved_clusters] == [True, False]
     QTest.keyClick(page.saved_clusters[0], Qt.Key.Key_Return)
