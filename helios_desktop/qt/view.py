@@ -13,6 +13,7 @@ from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -30,6 +31,7 @@ from helios_desktop.qt.shown import Page, Shown, is_same_cluster, source_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.wording.connection_text import connection_summary
+from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
@@ -76,6 +78,9 @@ class ViewContext(QObject):
 
     def __init__(self, theme: Theme, times: TimeStyle, settings: QSettings | None = None) -> None:
         super().__init__()
+        self._former_nodes: list[str] = []
+        self.source_changed.connect(self._former_nodes.clear)
+
         self.settings = settings
         self.theme = theme
         self.times = times
@@ -279,6 +284,14 @@ class ViewContext(QObject):
     def names(self) -> ShortNames:
         """The short names of the members."""
         return short_names(self.latest.members)
+
+    def colours_with(self, nodes: Iterable[str]) -> dict[str, MemberColour]:
+        """Return the colours of the members and of `nodes`. A node has one colour, whichever others are asked for."""
+        members = {*self.latest.role_spans, *self.latest.nodes}
+        all_nodes = members.union(nodes)
+        self._former_nodes += sorted_names(all_nodes.difference(members, self._former_nodes))
+        colours = member_colours(members, self._former_nodes)
+        return {node: colours[node] for node in all_nodes}
 
     def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:
         """Turn subscriptions of the shown cluster on or off. For a file, this does nothing."""

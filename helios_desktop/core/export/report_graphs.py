@@ -20,7 +20,7 @@ from helios_desktop.core.export.report_summary import RangeSummary
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
-from helios_desktop.core.graphs.lanes import Part, leader_lane, member_lanes, with_term
+from helios_desktop.core.graphs.lanes import LaneData, Part
 from helios_desktop.core.graphs.periods import GraphPeriod, SeriesSource, senders_of
 from helios_desktop.core.graphs.samples import Samples, usual_value, values_at
 from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
@@ -29,7 +29,7 @@ from helios_desktop.core.model.member_colours import MemberColour, member_colour
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.timeline.description import IncidentDescription
-from helios_desktop.core.timeline.fault_bars import fault_bars, unusual_spans
+from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS, EpochNs
 
@@ -48,9 +48,9 @@ _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
 _MAX_TICKS: Final = 8
 _MIN_WIDTH: Final = 0.15
-"""A shorter part of a lane gets this width in percent, or joins the part before it if that looks the same."""
-_NAMED_WIDTH: Final = 2
-"""A time without a leader gets a label from this width in percent on, even if the label is wider."""
+"""A shorter bar gets this width in percent."""
+_LETTER_WIDTH: Final = 0.9
+"""A letter of a bar is about this wide, in percent. In a narrower page, the style sheet hides what does not fit."""
 
 
 def percent(at_ns: EpochNs, span: RangeNs) -> float:
@@ -85,7 +85,7 @@ class Bar:
     """A part of a lane, or a shade of the graphs.
 
     Attributes:
-        kind: A role, "lost", "affected", "stop" or "hatch".
+        kind: A `PartKind`, "tint", "stop" or "hatch".
         x: The left edge, in percent of the chart's width.
         width: The width, in percent.
         text: The visible label, or "".
@@ -97,59 +97,43 @@ class Bar:
     width: float
     text: str
     title: str
-    since_ns: EpochNs
 
 
 def _periods(summary: RangeSummary) -> Iterator[GraphPeriod]:
     for part in summary.sessions:
-        incidents = tuple(row.incident for row in summary.incidents if row.end_ns > part.since_ns)
         yield GraphPeriod(
             since_ns=part.since_ns,
             until_ns=part.until_ns,
             state=structs.replace(part.end, role_spans=part.roles),
             series={},
-            incidents=incidents,
         )
 
 
 def _lane(parts: Iterable[Part], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
-    bars: list[Bar] = []
-    for part in parts:
-        if part.since_ns < span[1]:
-            times = max(part.since_ns, span[0]), min(part.until_ns, span[1])
-            name = with_term(part.word, part.term if part.kind == "leader" else None)
-            add_bar(bars, part.kind, times, span, clock, name)
-    return bars
+    """Return the bars of a lane. Of those of one kind that begin in the same place, only the last is kept."""
+    places = {(part.kind, percent(part.since_ns, span) // _MIN_WIDTH): part for part in parts}
+    return [_bar(part, span, clock) for part in places.values()]
 
 
-def add_bar(bars: list[Bar], kind: str, times: RangeNs, span: RangeNs, clock: TimeFormatter, name: str) -> None:
-    """Append a bar to a lane, or extend the last bar if it is adjacent and looks the same.
+def _bar(part: Part, span: RangeNs, clock: TimeFormatter) -> Bar:
+    since_ns = max(part.since_ns, span[0])
+    until_ns = min(part.until_ns, span[1])
+    x, width = _place(since_ns, until_ns, span)
+    text = next((label for label in part.labels if (len(label) + 1) * _LETTER_WIDTH <= width), "")
 
-    Args:
-        bars: The lane, which is changed in place.
-        kind: As in `Bar`.
-        times: Start and end of the bar.
-        span: Start and end of the chart.
-        clock: Formats the times in the tooltip.
-        name: The beginning of the tooltip, and the label for the kinds that have one.
-    """
-    since_ns, until_ns = times
-    x = percent(since_ns, span)
-    end = percent(until_ns, span)
+    title = f"{part.text}, {clock.time(since_ns)} to {clock.time(until_ns)}"
+    if part.rows:  # a fault has one duration, that of its row
+        title += "".join(f"\n{row.text} {row.duration}".rstrip() for row in part.rows[:_MAX_LINES])
+    else:
+        title += f", {duration_text(until_ns - since_ns)}"
+    return Bar(part.kind, x=x, width=width, text=text, title=title)
 
-    last = bars[-1] if bars else None
-    if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
-        if last.text in ("", name):
-            x = last.x
-            since_ns = bars.pop().since_ns
-        elif last.width <= _MIN_WIDTH:  # too narrow to be seen
-            x = bars.pop().x
 
-    is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
-    text = name if is_named else ""
-    title = f"{name}, {clock.time(since_ns)} to {clock.time(until_ns)}, {duration_text(until_ns - since_ns)}"
-    width = round(max(end - x, _MIN_WIDTH), 2)
-    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))
+def _place(since_ns: int, until_ns: int, span: RangeNs) -> tuple[float, float]:
+    """Return the left edge and the width of a bar, in percent."""
+    x = min(percent(since_ns, span), 100 - _MIN_WIDTH)
+    width = max(percent(until_ns, span) - x, _MIN_WIDTH)
+    return round(x, 2), round(width, 2)
 
 
 # --- Graphs -----------------------------------------------------------------------------------------------------------
@@ -453,7 +437,7 @@ def _graph_row(
         focus_s = during[0] / NS - half_column_s, during[1] / NS + half_column_s
 
     state = ClusterState()
-    period = GraphPeriod(*span, state, series={line.key: curve.extremes() for line, curve in lines}, incidents=())
+    period = GraphPeriod(*span, state, series={line.key: curve.extremes() for line, curve in lines})
     row = GraphRow(replace(definition, lines=lambda _keys, _state: [line for line, _curve in lines]))
     row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
     return row
@@ -506,10 +490,10 @@ class Chart(NamedTuple):
     """The data for a chart in the HTML report: lanes and graphs on one time axis.
 
     Attributes:
-        lanes: (name, bars) rows that show states over time: one per member, "Faults", and possibly "No writes".
+        lanes: (name, bars) rows that show states over time: one per member, and possibly "No writes".
         more_lanes: The number of members left out beyond `MAX_LANES`.
         graphs: The graphs that have data.
-        shades: The outages and the times without data.
+        shades: The lesser faults, the outages and the times without data.
         ticks: The labels of the time axis.
     """
 
@@ -538,13 +522,10 @@ def chart(
     """
     span = curves.span
     periods = list(_periods(summary))
-    leader_parts = leader_lane(periods, span[0])
-    members = member_lanes(periods, leader_parts, span[0])
-    nodes = list(members)
-    lanes = [(node, _lane(members[node], span, clock)) for node in nodes[:MAX_LANES]]
-    faults = list(_fault_lane(rows, span))
-    if faults or lanes:
-        lanes.append(("Faults", faults))
+    faults = [bar for bar in fault_bars(rows) if bar.overlaps(*span)]
+    lane_data = LaneData(periods, faults, TimeScale(*span, COLUMNS))
+    nodes = lane_data.nodes
+    lanes = [(node, _lane(lane_data.of_node(node), span, clock)) for node in nodes[:MAX_LANES]]
 
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     all_bands = [*missing, *bands(periods, *span)]
@@ -552,7 +533,7 @@ def chart(
     if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
         lanes.append(("No writes", _shades(outages, span, clock)))
 
-    colours = member_colours(nodes)
+    colours = member_colours(summary.end.role_spans, nodes)
     during = None if description is None else description.span_ns
     affected = () if description is None else description.incident.nodes
     senders = sorted(curves.senders) if len(curves.senders) <= _MAX_SENDERS else senders_of(())
@@ -565,24 +546,15 @@ def chart(
         lanes=lanes,
         more_lanes=max(0, len(nodes) - MAX_LANES),
         graphs=graphs,
-        shades=_shades(all_bands, span, clock),
+        shades=_tints(faults, span) + _shades(all_bands, span, clock),
         ticks=axis_ticks(span, clock),
     )
 
 
-def _fault_lane(rows: Sequence[Row], span: RangeNs) -> Iterator[Bar]:
-    for bar in fault_bars(rows):
-        x = percent(bar.since_ns, span)
-        end = percent(bar.until_ns or span[1], span)
-        if x < 100 and end > 0:
-            yield Bar(
-                kind="lost" if bar.is_critical else "affected",
-                x=round(x, 2),
-                width=round(max(end - x, _MIN_WIDTH), 2),
-                text=bar.label,
-                title=" ".join(row.text for row in bar.rows[:_MAX_LINES]),
-                since_ns=bar.since_ns,
-            )
+def _tints(faults: Iterable[FaultBar], span: RangeNs) -> list[Bar]:
+    """Return the amber bands of the lesser faults, one per place."""
+    places = {_place(bar.since_ns, bar.until_ns or span[1], span): bar for bar in faults if not bar.is_critical}
+    return [Bar("tint", x=x, width=width, text="", title=bar.row.text) for (x, width), bar in places.items()]
 
 
 def _shades(all_bands: Sequence[Band], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
@@ -604,8 +576,7 @@ def _shades(all_bands: Sequence[Band], span: RangeNs, clock: TimeFormatter) -> l
             continue
 
         if since_ns < span[1] and until_ns >= span[0]:
-            x = min(percent(since_ns, span), 100 - _MIN_WIDTH)
-            width = max(percent(until_ns, span) - x, _MIN_WIDTH)
+            x, width = _place(since_ns, until_ns, span)
             place = kind, round(x / _MIN_WIDTH), round(width / _MIN_WIDTH)
-            bars[place] = Bar(kind, x=round(x, 2), width=round(width, 2), text=text, title=title, since_ns=since_ns)
+            bars[place] = Bar(kind, x=x, width=width, text=text, title=title)
     return [bars[place] for place in sorted(bars)]

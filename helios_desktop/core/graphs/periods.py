@@ -1,4 +1,4 @@
-"""What is known about a stretch of time: its state, series and incidents."""
+"""What is known about a stretch of time: its state and series."""
 
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Sequence
@@ -8,7 +8,6 @@ from typing import NamedTuple, Protocol
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.samples import SAME_TIME_S
-from helios_desktop.core.model.incident import Incident
 from helios_protocol.timestamps import EpochNs
 
 
@@ -28,7 +27,6 @@ class GraphPeriod(NamedTuple):
     Attributes:
         state: The state at the end or later, which has the history of roles, leaders and outages.
         series: The samples, which can extend beyond both ends.
-        incidents: The incidents, each in its last known form.
         is_reduced: Whether only the extremes of older samples were kept, to save memory.
     """
 
@@ -36,7 +34,6 @@ class GraphPeriod(NamedTuple):
     until_ns: EpochNs
     state: ClusterState
     series: SeriesSource
-    incidents: tuple[Incident, ...]
     is_reduced: bool = False
 
 

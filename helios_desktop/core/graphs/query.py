@@ -1,7 +1,6 @@
 """The one query for the samples of a time range: from a recording, and from the memory of a monitor or a replay."""
 
 import math
-from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
@@ -23,10 +22,6 @@ from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.reader import JournalReader, RunRow, SampleRow
-from helios_desktop.core.journal.search import latest_incidents
-from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import INCIDENT_TYPES
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.cluster_source import ClusterSource
@@ -39,8 +34,6 @@ MAX_BYTES: Final = 256 * 1024 * 1024
 SAME_TIME_NS: Final = 1_000
 """The time of a sample is a float, and up to this far from that of its message."""
 _CHECKPOINTS_AT_ONCE: Final = 20
-_MAX_INCIDENTS: Final = 2_000
-_INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _Block = Callable[[], Sequence[SampleRow]]
 
 
@@ -72,11 +65,7 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
         since_ns: The start of the period, such as the result of `start_of`.
         now_ns: The end of the period.
     """
-    state = source.state
-    log = source.log
-    logged_incidents = (log[number].body for number in log.select(_INCIDENTS, log.first))
-    incidents = _latest_versions((*logged_incidents, *state.open_incidents))
-    return GraphPeriod(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
+    return GraphPeriod(since_ns, max(now_ns, since_ns + 1), source.state, source.series)
 
 
 def combined(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[GraphPeriod]:
@@ -169,8 +158,6 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
         series, is_reduced = series_of(rows, room)
         room -= series.size_bytes
 
-        events = latest_incidents(reader, span_ns=(part.since_ns, part.until_ns))
-        incidents = deque((event.body for _number, event in events), maxlen=_MAX_INCIDENTS)
         roles = all_roles(reader, part.run, part.since_ns, part.state)
         periods.append(
             GraphPeriod(
@@ -178,7 +165,6 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
                 until_ns=part.until_ns,
                 state=replace(part.state, role_spans=roles),
                 series=series,
-                incidents=_latest_versions(incidents),
                 is_reduced=is_reduced,
             )
         )
@@ -276,7 +262,3 @@ def _last_message(observer: ObserverState, topic: Topic | None) -> Observation |
     parts = {Topic.LATENCY: report.latency, Topic.STATUS: report.status, Topic.CUSTOM_METRICS: report.metrics}
     part = parts[topic]
     return None if part is None else part.observation
-
-
-def _latest_versions(bodies: Iterable[object]) -> tuple[Incident, ...]:
-    return tuple({body.key: body for body in bodies if isinstance(body, Incident)}.values())

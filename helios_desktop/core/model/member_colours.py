@@ -18,23 +18,26 @@ class MemberColour(NamedTuple):
 
 
 _COLOURS: Final = (
-    ("#2fb3ae", "#087c80"),
+    ("#3fbfe4", "#08749c"),
     ("#c592f0", "#8a3fc7"),
-    ("#b9e8a0", "#587a00"),
+    ("#d3dcea", "#4a5a70"),
     ("#ff8fc0", "#c2257f"),
     ("#7c7cff", "#2a2aa8"),
-    ("#c4ecff", "#4a5a70"),
-    ("#45b649", "#14501a"),
+    ("#b9e8a0", "#587a00"),
+    ("#2fb3ae", "#14501a"),
 )
-"""No member is amber or red, because those colours stand for problems."""
+"""No member is amber or red, which stand for problems. Green stands for a healthy cluster, so it comes last."""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
+_MEMBERS_PER_STROKE: Final = 3
 
 
-def member_colours(names: Iterable[str]) -> dict[str, MemberColour]:
-    """Return the colour of each member, by sorted name. After seven members, the lines are dashed, then dotted.
+def member_colours(names: Iterable[str], former_names: Iterable[str] = ()) -> dict[str, MemberColour]:
+    """Return the colour of each member, by sorted name. After three members, the lines are dashed, then dotted.
 
     Args:
-        names: All members, including removed members, so that the others keep their colours.
+        names: All members of the latest run, including removed members, so that the others keep their colours.
+        former_names: Members of earlier runs. They get the next colours, in the given order.
     """
-    colours = cycle(MemberColour(dark, light, stroke) for stroke in _STROKES for dark, light in _COLOURS)
-    return dict(zip(sorted_names(set(names)), colours, strict=False))
+    members = dict.fromkeys([*sorted_names(set(names)), *former_names])
+    strokes = cycle(stroke for stroke in _STROKES for _member in range(_MEMBERS_PER_STROKE))
+    return {name: MemberColour(*colour, stroke) for name, colour, stroke in zip(members, cycle(_COLOURS), strokes)}

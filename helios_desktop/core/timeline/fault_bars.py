@@ -1,7 +1,7 @@
-"""The lane *Faults* of window and report. It is made of the timeline's rows, and so cannot contradict them."""
+"""The faults in lanes and graphs. They are made of the timeline's rows, and so cannot contradict them."""
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from operator import attrgetter
 from typing import NamedTuple
 
@@ -9,7 +9,6 @@ from helios_desktop.core.cluster.incidents.title import rule_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident import nodes_of
 from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.hindsight import is_trouble
@@ -18,48 +17,46 @@ from helios_protocol.timestamps import NS, EpochNs
 
 
 class FaultBar(NamedTuple):
-    """A fault, or several that overlap.
+    """A fault or an outage, which begins and ends as its row does.
 
     Attributes:
-        until_ns: The end; None while a fault lasts.
-        label: The node and a word or two, or only the nodes if there are several.
-        is_critical: A member was lost, or a row is critical.
-        rows: Its rows, oldest first.
+        until_ns: The end; None while it lasts.
+        nodes: The nodes that have the fault; empty for the whole cluster.
+        word: What is wrong, such as `probably down`.
+        is_critical: A member was lost, or writes were stopped.
     """
 
     since_ns: EpochNs
     until_ns: EpochNs | None
-    label: str
+    nodes: tuple[str, ...]
+    word: str
     is_critical: bool
-    rows: Sequence[Row]
+    row: Row
+
+    def overlaps(self, since_ns: EpochNs, until_ns: EpochNs) -> bool:
+        """Return whether any part of the bar is in a time range, including both ends."""
+        return self.since_ns <= until_ns and (self.until_ns is None or self.until_ns >= since_ns)
 
 
 def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
     """Return the bars for `Timeline.periods`, oldest first. A standing condition has none."""
-    groups: list[list[Row]] = []
-    end_ns = -math.inf
-    for row in sorted(filter(has_bar, periods), key=attrgetter("at_ns")):
-        if row.at_ns > end_ns:
-            groups.append([])
-        groups[-1].append(row)
-        end_ns = max(end_ns, math.inf if row.is_lasting else row.until_ns)
-    return [_bar(rows) for rows in groups]
+    rows = sorted(filter(has_bar, periods), key=attrgetter("at_ns"))
+    return [_bar(row, _word(row), is_critical=_is_critical(row)) for row in rows]
 
 
 def rise_bars(periods: Iterable[Row]) -> list[FaultBar]:
-    """Return a bar per rise in latency. A rise is no fault, so it is only a band on the graphs, and has no label."""
-    rises = (row for row in periods if row.type == "latency_rise")
-    return [_bar([row])._replace(label="") for row in rises]
+    """Return a bar per rise in latency. A rise is no fault, so it is only a band on the graphs, and has no word."""
+    return [_bar(row, "", is_critical=False) for row in periods if row.type == "latency_rise"]
 
 
-def _bar(rows: Sequence[Row]) -> FaultBar:
-    is_lasting = any(row.is_lasting for row in rows)
+def _bar(row: Row, word: str, *, is_critical: bool) -> FaultBar:
     return FaultBar(
-        since_ns=rows[0].at_ns,
-        until_ns=None if is_lasting else max(row.until_ns for row in rows),
-        label=_label(rows),
-        is_critical=any(row.severity is Severity.CRITICAL or row.is_loss for row in rows),
-        rows=rows,
+        since_ns=row.at_ns,
+        until_ns=None if row.is_lasting else row.until_ns,
+        nodes=() if row.fault is None else nodes_of([row.fault]),
+        word=word,
+        is_critical=is_critical,
+        row=row,
     )
 
 
@@ -81,12 +78,17 @@ def has_bar(row: Row) -> bool:
     return is_trouble(row) and (rule is None or rule.incident_topic == HEALTH)
 
 
-def _label(rows: Sequence[Row]) -> str:
-    faults = [row.fault for row in rows if row.fault]
-    if len(nodes := nodes_of(faults)) > 1:
-        return ", ".join(nodes) if len(nodes) <= 3 else count_text(len(nodes), "node")
-    if not faults:
+def _is_critical(row: Row) -> bool:
+    if row.is_loss or row.fault is None:
+        return True
+    has_outage = row.incident is not None and bool(row.incident.outages)
+    return has_outage and bool(row.fault.node) and row.severity is Severity.CRITICAL
+
+
+def _word(row: Row) -> str:
+    fault = row.fault
+    if fault is None:
         return "no writes"
-    main = max(faults, key=lambda fault: (bool(fault.node), fault.weight))
-    word = rule_of([main]).label if main.cause in RULES else main.cause
-    return f"{main.node} {'probably ' if main.is_probable else ''}{word[:1].lower()}{word[1:]}".lstrip()
+    label = rule_of([fault]).label if fault.cause in RULES else fault.cause
+    word = label[:1].lower() + label[1:]
+    return f"probably {word}" if fault.is_probable else word

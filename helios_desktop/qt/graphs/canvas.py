@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
 from PySide6.QtCore import QCoreApplication, QEvent, QRectF, QSettings, QSize, Qt, Signal
-from PySide6.QtGui import QPainter, QPainterStateGuard, QPaintEvent, QPen, QResizeEvent, QShowEvent
+from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.history.metric_history import choose_metrics
@@ -17,13 +17,12 @@ from helios_desktop.core.graphs.query import start_of
 from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
-from helios_desktop.core.model.health import MemberHealth, Writes
-from helios_desktop.core.model.member_colours import member_colours
+from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, rise_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
+from helios_desktop.qt.graphs.lanes import SUMMARY_LANES, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.legend_table import table_px
 from helios_desktop.qt.graphs.placed_graph import (
     AXIS_PX,
@@ -61,11 +60,8 @@ _OTHERS_SHARE: Final = 0.5
 _GOOD_PLOT_PX: Final = 500
 _MIN_PLOT_PX: Final = 200
 """A narrower plot gets the room of the names."""
-FIXED_LANES: Final = ("Leader", "Faults")
 _NODE_LANES: Final = "node_lanes"
-_NODE_LANES_HEIGHT: Final = 1_000
-"""From this height of the window on, each node has a lane, unless the user has chosen otherwise."""
-_MAX_NODE_LANES: Final = 7
+_MAX_NODE_LANES: Final = 14
 _REDRAW_NS: Final = 900_000_000
 """Values come once per second, so drawing more often would only cost time."""
 _CALM_REDRAW_NS: Final = 4_900_000_000
@@ -131,6 +127,8 @@ class GraphCanvas(QWidget):
 
         # The layout
         self.gutter = 0
+        self.lanes_room_px = 0
+        """The height that the graphs can spare for lanes. The parent sets it before it reads `lanes_px`."""
         self._graph_px = 100
         self._lanes_px = 0
         self._names_px = 0
@@ -186,7 +184,10 @@ class GraphCanvas(QWidget):
     @property
     def lanes_px(self) -> int:
         """The height of the lanes."""
-        return self._measures.lane * (len(FIXED_LANES) + len(self.node_lanes))
+        count = len(self.node_lanes) or SUMMARY_LANES
+        if not self.view.has_graphs:
+            count += 1  # the lane of the cluster
+        return count * self._measures.lane
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
         """Fix the height of the canvas so that the lanes and the plots fit, and redraw.
@@ -197,7 +198,7 @@ class GraphCanvas(QWidget):
         """
         self.shown.limit = graphs
         self._graph_px = graph_px
-        self.setFixedHeight(self.lanes_px + BELOW_LINE_PX + graphs * (graph_px + GAP_PX + scaled(TITLE_PX)) + AXIS_PX)
+        self.setFixedHeight(self.lanes_px + graphs * (graph_px + GAP_PX + scaled(TITLE_PX)) + AXIS_PX)
         self.redraw()
 
     @property
@@ -223,10 +224,9 @@ class GraphCanvas(QWidget):
         """Return the room at the left, for the value axes, the time zone and the names of the lanes."""
         view = self.view
         measures = self._measures
-        name_widths = (measure_text(view.names.of(lane.node), measures.body) + 32 for lane in self.node_lanes)
+        name_widths = (measure_text(view.names.of(lane.name), measures.body) + NAME_GAP_PX for lane in self.lanes.shown)
         title_px = measure_text(axis_title(self.scale, view.times, view.present_ns), measures.axis) + NAME_GAP_PX
-        leader_px = measure_text("Leader", measures.body) + NAME_GAP_PX
-        words_px = round(max(title_px, leader_px, *name_widths))
+        words_px = round(max([title_px, *name_widths]))
 
         axis_widths = (ticks_px(graph, measures) for graph in self.graphs)
         return max([min(words_px, measures.gutter), *axis_widths])
@@ -444,11 +444,12 @@ class GraphCanvas(QWidget):
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
         follower = view.node if has_graphs and view.node != view.latest_health.leader else None
 
-        self.lanes.update(periods, view.latest_health, self.scale)
+        self.lanes.update(periods, self._faults, self.scale)
         if self.lanes_px != self._lanes_px or len(self.shown.wanted) != self._graph_count:
             self._lanes_px = self.lanes_px
             self._graph_count = len(self.shown.wanted)
             self.heights_changed.emit()
+        self.lanes.arrange(self.node_lanes, has_cluster_lane=not view.has_graphs)
 
         self._is_stale = False
         self.data = self._visible_data(periods, follower)
@@ -515,13 +516,12 @@ class GraphCanvas(QWidget):
         markers += (Marker(note.at_ns, note.text or "Bookmark", is_note=True) for note in self.notes)
         markers = [marker for marker in markers if self.visible_time(marker.at_ns)]
 
-        states = (view.latest, *(period.state for period in periods))
         return GraphStyle(
             theme=view.theme,
             measures=self._measures._replace(names=self._names_px),
             times=view.times,
             names=view.names,
-            colours=member_colours(name for state in states for name in state.role_spans),
+            colours=view.colours_with(node for period in periods for node in period.state.role_spans),
             bands=bands(periods, scale.since_ns, scale.until_ns),
             markers=markers,
             faults=_visible_bars(self._faults, scale),
@@ -539,9 +539,8 @@ class GraphCanvas(QWidget):
         spare_px = (len(graphs) * self._graph_px - FIRST_GRAPH_PX) // max(1, len(graphs) - 1)
         others_px = max(OTHER_GRAPH_PX, min(spare_px, share_px)) + GAP_PX
 
-        lanes_px = self.lanes_px + BELOW_LINE_PX
         size = QSize(self.gutter + self._plot_px, self.height())
-        areas = self.stack.arrange(size, self.gutter, lanes_px, len(graphs), others_px)
+        areas = self.stack.arrange(size, self.gutter, self.lanes_px, len(graphs), others_px)
         self.drawn = [PlacedGraph(graph, area, self._style) for graph, area in zip(graphs, areas, strict=True)]
 
         self.stack.box.setYRange(0, self.axis_area.top() / self._measures.lane)
@@ -597,7 +596,7 @@ class GraphCanvas(QWidget):
             draw_text(painter, self.width() / 2, self.height() / 2, "Loading…", theme.text_tertiary, font_px)
             return
 
-        self._paint_lanes(painter)
+        self.lanes.paint(painter, self._style, self.gutter)
         zone = axis_title(self.scale, self.view.times, self.view.present_ns)
         draw_text(painter, x=0, middle=self.axis_area.center().y(), text=zone, colour=theme.text_tertiary, px=font_px)
         for flag in self.flags:
@@ -607,54 +606,28 @@ class GraphCanvas(QWidget):
             painter.setPen(QPen(theme.accent, 2))
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
 
-    def _paint_lanes(self, painter: QPainter) -> None:
-        theme = self.view.theme
-        measures = self._measures
-        is_past = self.data.blind_ns is not None
-        # Beside another time, the star of the present leader would look like a second one.
-        has_role = self.range.selected is None and self.pinned_ns is None
-
-        rows: list[Lane | str] = [*FIXED_LANES, *self.node_lanes]
-        for number, lane in enumerate(rows, 1):
-            y = number * measures.lane - BELOW_LINE_PX
-            middle = y - BELOW_LINE_PX
-            if isinstance(lane, str):
-                draw_text(painter, x=0, middle=middle, text=lane, colour=theme.text_secondary, px=measures.body)
-            else:
-                self.lanes.paint_name(painter, self._style, lane, middle, has_role=has_role, is_past=is_past)
-
-            with QPainterStateGuard(painter):
-                painter.translate(self.gutter, y)
-                painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
-                if isinstance(lane, Lane):
-                    self.lanes.paint(painter, self._style, lane, is_past=is_past)
-                elif lane == "Faults":
-                    self.lanes.paint_faults(painter, self._style)
-                else:
-                    self.lanes.paint(painter, self._style, lane=None, is_past=is_past)
+    @property
+    def _nodes(self) -> list[str]:
+        """The present nodes, and the former nodes of the visible range."""
+        return sorted_names({*self.view.latest.nodes, *self.lanes.nodes})
 
     def has_node_lanes(self) -> bool:
-        """Return whether each node has a lane: as the user has chosen, or else if the window is high enough."""
-        is_high = self.window().height() >= scaled(_NODE_LANES_HEIGHT)
-        has_room = is_high and len(self.view.latest.nodes) <= _MAX_NODE_LANES
+        """Return whether each node has a lane: as the user has chosen, or else if `lanes_room_px` is enough."""
+        max_lanes = min(self.lanes_room_px // self._measures.lane, _MAX_NODE_LANES)
+        has_room = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
         return bool(self._settings.value(_NODE_LANES, has_room, bool))
 
     def toggle_node_lanes(self) -> None:
-        """Show or hide the lanes of the nodes, and remember that."""
+        """Switch between a lane per node and the lanes *Leader* and *Faults*, and remember that."""
         self._settings.setValue(_NODE_LANES, not self.has_node_lanes())
         self.redraw()
 
     @property
-    def node_lanes(self) -> Sequence[Lane]:
-        """The lanes below `FIXED_LANES`. Beside graphs, their number does not depend on the time range."""
-        if not self.view.has_graphs:  # the lanes are all there is
-            return self.lanes.lanes[: 2 * _MAX_NODE_LANES]
-        if not self.has_node_lanes():
-            return ()
-
-        lanes_by_node = {lane.node: lane for lane in self.lanes.lanes}
-        nodes = sorted_names(self.view.latest.nodes)[: 2 * _MAX_NODE_LANES]
-        return [lanes_by_node.get(node) or Lane(node, MemberHealth(node), ()) for node in nodes]
+    def node_lanes(self) -> Sequence[str]:
+        """The nodes that have a lane; empty if the lanes are *Leader* and *Faults*."""
+        if self.view.has_graphs and not self.has_node_lanes():
+            return []
+        return self._nodes[:_MAX_NODE_LANES]
 
     def _show_times(self) -> None:
         if self.stack is None:
@@ -686,8 +659,7 @@ def _drawn_part(viewpoint: Viewpoint) -> tuple[object, ...]:
 
 
 def _visible_bars(bars: Sequence[FaultBar], scale: TimeScale) -> list[FaultBar]:
-    started_bars = (bar for bar in bars if bar.since_ns <= scale.until_ns)
-    return [bar for bar in started_bars if bar.until_ns is None or bar.until_ns >= scale.since_ns]
+    return [bar for bar in bars if bar.overlaps(scale.since_ns, scale.until_ns)]
 
 
 def _lags(state: ClusterState | None) -> list[int | None]:

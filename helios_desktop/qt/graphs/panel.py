@@ -1,5 +1,6 @@
 """The graphs and what the user does with them: drag, wheel, pointer and keys."""
 
+from collections.abc import Iterable
 from functools import partial
 from typing import Any, Final
 
@@ -10,8 +11,8 @@ from PySide6.QtWidgets import QToolTip
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.row import Row, event_row
-from helios_desktop.qt.graphs.canvas import FIXED_LANES, GraphCanvas
-from helios_desktop.qt.graphs.lanes import event_at
+from helios_desktop.qt.graphs.canvas import GraphCanvas
+from helios_desktop.qt.graphs.lanes import Lane, event_at, role_tip
 from helios_desktop.qt.graphs.time_range import range_after_key
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
@@ -100,15 +101,15 @@ class GraphsPanel(GraphCanvas):
         self._is_hovered = True
         at_ns, lane = box.place(at)
         self._point_at(self.visible_time(self._sample_time(at_ns, at)))
-        self.setToolTip(plain_tip(self._tip(at_ns, lane, self.graph_at(at))))
+        self.setToolTip(plain_tip(self._tip(at_ns, self._lane_at(lane), self.graph_at(at))))
         if QToolTip.isVisible():  # the values follow the pointer
             QToolTip.showText(QCursor.pos(), self.toolTip(), self)
 
     def _click(self, box: Any, at: QPointF) -> None:
-        """Select a time, and the row of what was clicked: the beginning of a role in its lane, or else a fault."""
+        """Select a time, and the row of what was clicked: a bar in its lane, or else a fault."""
         clicked_ns, lane = box.place(at)
         at_ns = self._sample_time(clicked_ns, at)
-        row = self._role_row(clicked_ns, lane) or fault_at(self._periods, at_ns) or fault_at(self._periods, clicked_ns)
+        row = self._bar_row(clicked_ns, lane) or fault_at(self._periods, at_ns) or fault_at(self._periods, clicked_ns)
         self.view.navigator.select_time(at_ns, row)
 
     def _sample_time(self, at_ns: int, at: QPointF) -> int:
@@ -145,25 +146,19 @@ class GraphsPanel(GraphCanvas):
         self._point_at(None)
         self.pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
 
-    def _tip(self, at_ns: int, lane: int, graph: GraphRow | None) -> str:
+    def _tip(self, at_ns: int, lane: Lane | None, graph: GraphRow | None) -> str:
         """Return the tool tip: a role, a fault, a note, or what a graph shows."""
-        is_lane, node = self._lane_at(lane)
+        if lane is not None:
+            return self._lane_tip(at_ns, lane)
+        if graph is None:
+            return ""
         if at_ns < self.scale.since_ns:  # in the gutter
-            if graph is None:
-                return node or ""
             return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
-        if is_lane:
-            return self.lanes.tip(node, at_ns, self.view.times)
 
         style = self._style
-        all_bars = style.faults if graph is None else (*style.faults, *style.rises)
+        all_bars = (*style.faults, *style.rises)
         bars = (bar for bar in all_bars if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns))
-        rows = [row for bar in bars for row in bar.rows]
-        rows.sort(key=lambda row: not row.covers(at_ns))
-        lines = [f"{row.text} {row.duration}".strip() for row in rows[:_MAX_TIP_ROWS]]
-        if graph is None:
-            return "\n".join(lines)
-
+        lines = _sentences((bar.row for bar in bars), at_ns)
         lines += (marker.text for marker in style.markers if self._is_near(at_ns, marker.at_ns, marker.at_ns))
         band = next((band for band in style.bands if self._is_near(at_ns, band.since_ns, band.until_ns)), None)
         if band is not None:
@@ -173,23 +168,39 @@ class GraphsPanel(GraphCanvas):
             return "Turned off" if graph.reading.value else "No data"
         return "\n".join(lines)
 
-    def _role_row(self, at_ns: int, lane: int) -> Row | None:
+    def _lane_tip(self, at_ns: int, lane: Lane) -> str:
+        if at_ns < self.scale.since_ns:  # in the gutter
+            return lane.name if lane.is_node else ""
+        part = lane.part_at(self.scale.x_of(at_ns))
+        if part is None:
+            return ""
+        return "\n".join(_sentences(part.rows, at_ns)) or role_tip(lane, part, self.view.times)
+
+    def _bar_row(self, at_ns: int, lane_number: int) -> Row | None:
+        """Return the row of a bar: its fault, or the event with which its role began."""
         source = self.view.source
-        is_lane, node = self._lane_at(lane)
-        start_ns = self.lanes.start_ns(node, at_ns) if is_lane else None
-        if source is None or start_ns is None:
+        lane = self._lane_at(lane_number)
+        if source is None or lane is None:
             return None
-        number = event_at(source.log, start_ns, node)
+        part = lane.part_at(self.scale.x_of(at_ns))
+        if part is None:
+            return None
+        if part.rows:
+            return max(part.rows, key=lambda row: row.covers(at_ns))
+
+        number = event_at(source.log, part.since_ns, lane.name if lane.is_node else None)
         return None if number is None else event_row(number, source.log[number])
 
-    def _lane_at(self, number: int) -> tuple[bool, str | None]:
-        """Return whether a lane of roles has this number, and its node; None for the lane *Leader*."""
-        lanes = self.node_lanes
-        index = number - len(FIXED_LANES)
-        if 0 <= index < len(lanes):
-            return True, lanes[index].node
-        return number == 0, None
+    def _lane_at(self, number: int) -> Lane | None:
+        lanes = self.lanes.shown
+        return lanes[number] if 0 <= number < len(lanes) else None
 
     def _is_near(self, at_ns: int, since_ns: int, until_ns: int) -> bool:
         distance_ns = max(since_ns - at_ns, at_ns - until_ns)
         return distance_ns <= _REACH_PX * self.scale.span_ns / self.scale.width_px
+
+
+def _sentences(rows: Iterable[Row], at_ns: int) -> list[str]:
+    """Return the lines of a tool tip. The rows that cover the time come first."""
+    sorted_rows = sorted(rows, key=lambda row: not row.covers(at_ns))
+    return [f"{row.text} {row.duration}".strip() for row in sorted_rows[:_MAX_TIP_ROWS]]

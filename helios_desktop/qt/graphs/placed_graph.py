@@ -58,7 +58,7 @@ class GraphStyle(NamedTuple):
         colours: Colour and stroke by node ID.
         bands: The outages and times without data, which are shaded.
         markers: The vertical lines across all plots.
-        faults: The bars of the lane *Faults*.
+        faults: The visible faults and outages.
         rises: The large rises in latency, which are shaded like lesser faults.
     """
 

@@ -78,7 +78,7 @@ class SampleLoader:
             memory_since_ns = min([memory_since_ns, *role_starts_ns])
         memory = period_in_memory(source, memory_since_ns, now_ns)
 
-        if view.live is None:  # only the file has all incidents
+        if view.live is None:  # only the file has the whole history
             self._load(scale.since_ns, scale.until_ns)
             return self.periods or (memory,)
         if scale.since_ns >= memory_since_ns:

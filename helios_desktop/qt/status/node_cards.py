@@ -8,7 +8,6 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QColor, QFontMetrics, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QLayout, QPushButton, QSizePolicy, QWidget
 
-from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.report import Role
 from helios_desktop.qt.status.card_text import TURNED_OFF, Card, CardValue, cards_of
 from helios_desktop.qt.style.measures import MARGIN, scaled
@@ -80,7 +79,7 @@ class NodeCards(QWidget):
 
         room = (self.width() - 2 * MARGIN + GAP) // columns - _FRAME_PX
         labels = _fitting_labels(cards, room) if rows <= _MAX_FULL_ROWS else None
-        colours = member_colours([*view.latest.role_spans, *self.cards])
+        colours = view.colours_with(self.cards)
         for card in cards:
             colour = view.theme.member_colour(colours[card.node])
             self.cards[card.node].show_card(card, colour, labels, room)

@@ -36,7 +36,7 @@ class Measures(NamedTuple):
     headline: int = 28
     top_bar: int = 34
     header: int = 100
-    lane: int = 21
+    lane: int = 16
     row: int = 24
     gutter: int = 144
     inspector: int = 400
@@ -44,7 +44,7 @@ class Measures(NamedTuple):
 
 
 _SMALL: Final = Measures()
-_LARGE: Final = _SMALL._replace(headline=44, header=157, inspector=440)
+_LARGE: Final = _SMALL._replace(headline=44, header=157, lane=20, inspector=440)
 _WIDE: Final = Measures(
     axis=13,
     body=15,
@@ -52,7 +52,7 @@ _WIDE: Final = Measures(
     headline=52,
     top_bar=46,
     header=178,
-    lane=32,
+    lane=24,
     row=30,
     gutter=168,
     inspector=520,

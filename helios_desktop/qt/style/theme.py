@@ -68,16 +68,18 @@ class Theme:
         name: Which of the two themes this is.
         background: The window.
         surface: The side panel, the banner, selected rows and buttons on the window.
-        hairline: Grid lines.
-        mark: Follower lanes, markers, hatching and borders.
+        hairline: Grid lines, and the bar of a follower.
+        mark: Markers, hatching and borders.
         text: Names, values and the first line of a graph.
         text_secondary: Sentences and labels.
         text_tertiary: Figures of axes, durations, and the second line of a graph.
         accent: The leader and the focus.
-        accent_fill: The top bar in the past, the flag of the selected time, and checked chips.
+        accent_fill: The top bar in the past, the flag of the selected time, checked chips, and the bar of a leader.
         on_accent: Text on `accent_fill`.
+        candidate_fill: The bar of a candidate, or of many elections.
         healthy: The dot before the headline.
         warning: Symbols and lines of a warning.
+        warning_fill: The bar of a lesser fault.
         warning_text: The text of a warning.
         warning_band: The background of a degraded area; see `band`.
         warning_band_secondary: Muted text on `warning_band`.
@@ -108,8 +110,10 @@ class Theme:
     accent: QColor
     accent_fill: QColor
     on_accent: QColor
+    candidate_fill: QColor
     healthy: QColor
     warning: QColor
+    warning_fill: QColor
     warning_text: QColor
     warning_band: QColor
     warning_band_secondary: QColor
@@ -193,8 +197,10 @@ DARK: Final = Theme(
     accent=QColor("#7aadff"),
     accent_fill=QColor("#2b5aae"),
     on_accent=QColor("#ffffff"),
+    candidate_fill=QColor("#5a6472"),
     healthy=QColor("#4cc38a"),
     warning=QColor("#ffc14d"),
+    warning_fill=QColor("#dba332"),
     warning_text=QColor("#ffc14d"),
     warning_band=QColor("#35280c"),
     warning_band_secondary=QColor("#e3cfa6"),
@@ -225,8 +231,10 @@ LIGHT: Final = Theme(
     accent=QColor("#1f61d6"),
     accent_fill=QColor("#1f61d6"),
     on_accent=QColor("#ffffff"),
+    candidate_fill=QColor("#667080"),
     healthy=QColor("#1a7f4b"),
     warning=QColor("#b06a00"),
+    warning_fill=QColor("#f0b03c"),
     warning_text=QColor("#7a4a00"),
     warning_band=QColor("#ffe7b8"),
     warning_band_secondary=QColor("#5c4a20"),

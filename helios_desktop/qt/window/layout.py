@@ -8,7 +8,14 @@ from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
 from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.graphs.placed_graph import FIRST_GRAPH_PX, GAP_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX, TITLE_PX
+from helios_desktop.qt.graphs.placed_graph import (
+    AXIS_PX,
+    FIRST_GRAPH_PX,
+    GAP_PX,
+    MIN_GRAPH_PX,
+    OTHER_GRAPH_PX,
+    TITLE_PX,
+)
 from helios_desktop.qt.status.header import label_of
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
@@ -18,8 +25,8 @@ MINIMUM: Final = (640, 480)
 MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
-AXIS: Final = 24
-"""This is the height of the time axis, with the space between lanes and graphs."""
+_ROWS_BELOW_LANES: Final = 4
+"""The lanes of the nodes may cost the timeline one of its `GOOD_ROWS`."""
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560
@@ -55,7 +62,7 @@ class Heights(NamedTuple):
 
 def graphs_px(graphs: int, graph: int) -> int:
     """Return the height that `graphs` plots of `graph` pixels each need, with their titles and the time axis."""
-    return AXIS + graphs * (graph + GAP_PX + scaled(TITLE_PX))
+    return AXIS_PX + graphs * (graph + GAP_PX + scaled(TITLE_PX))
 
 
 def _least_px(graphs: int) -> int:
@@ -77,6 +84,22 @@ def fit_graphs(room: int, wanted: int) -> Heights:
     return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
+def lanes_room(height: int, measures: Measures | None = None) -> int:
+    """Return the height that is left for lanes if the latency and one more graph have what they need.
+
+    Args:
+        height: The height to share, in pixels.
+        measures: Supplies the height of a row if the timeline shares that height too.
+    """
+    if measures is not None:
+        height -= _chips_px(measures) + _ROWS_BELOW_LANES * measures.row
+    return height - graphs_px(2, _least_px(2))
+
+
+def _chips_px(measures: Measures) -> int:
+    return measures.row + 6
+
+
 def share_height(room: int, graphs: int, measures: Measures) -> Heights:
     """Return how many graphs to show by default, and their height, so that the timeline keeps some rows.
 
@@ -85,7 +108,7 @@ def share_height(room: int, graphs: int, measures: Measures) -> Heights:
         graphs: The number of wanted graphs. The result can have fewer, or none.
         measures: Supplies the height of a timeline row.
     """
-    room -= measures.row + 6  # the chips
+    room -= _chips_px(measures)
     graphs = fit_graphs(room - MIN_ROWS * measures.row, graphs).graphs
     if not graphs:
         return Heights(0, 0)

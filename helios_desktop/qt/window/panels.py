@@ -37,7 +37,7 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.incident_controller import IncidentController
-from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
+from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, lanes_room, share_height
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.warnings_table import WarningsTable
@@ -297,18 +297,22 @@ class Panels(QWidget):
 
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         was_dragged = 0 < share < 1 and self._view.has_graphs
-        lanes_px = self.charts.lanes_px
         graph_count = len(self.charts.shown.wanted)
         height = self.splitter.height() - self.splitter.handle(1).sizeHint().height()
 
         if is_wide:
-            graph_heights = fit_graphs(height - lanes_px, graph_count)
+            self.charts.lanes_room_px = lanes_room(height)
+            graph_heights = fit_graphs(height - self.charts.lanes_px, graph_count)
             right_px = round(self.splitter.width() * (share if was_dragged else 2 / 3))
             self.splitter.setSizes([self.splitter.width() - right_px, right_px])
         else:
             # A notice takes its room from the last rows of the timeline, so that it moves nothing.
             notice_px = self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
             full_height = height + notice_px
+            room_px = lanes_room(round(share * full_height)) if was_dragged else lanes_room(full_height, measures)
+            self.charts.lanes_room_px = room_px
+            lanes_px = self.charts.lanes_px
+
             graph_heights = share_height(full_height - lanes_px, graph_count, measures)
             if was_dragged:
                 top_px = max(round(share * full_height), lanes_px + graphs_px(0, 0))

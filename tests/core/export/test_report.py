@@ -45,8 +45,9 @@ def play_seconds(driver: FoldDriver, seconds: int, leader: str = "node1", term: 
 
 
 def lanes(page: Element) -> list[str]:
-    """Return the description of each part of the lanes."""
-    return [bar.attributes["title"] for lane in page.all("div", class_="lane") for bar in lane.all("div", class_="bar")]
+    """Return the lines that describe the parts of the lanes."""
+    bars = (bar for lane in page.all("div", class_="lane") for bar in lane.all("div", class_="bar"))
+    return [line for bar in bars for line in bar.attributes["title"].splitlines()]
 
 
 def headings(page: Element) -> list[str]:
@@ -79,14 +80,12 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
 @pytest.mark.slow
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
-    assert "leader, term 2, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
-    assert "probably down, 08:00:06.202 to 08:00:26.743, 20.5\xa0s" in lanes(page)
-    assert lanes(page)[-2:] == [
-        "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s",
-        "node-1, the leader, was probably down.",
-    ]
+    assert "leader, term 2, 08:00:00.200 to 08:00:01.558, 1.4\xa0s" in lanes(page)
+    assert "probably down, 08:00:01.558 to 08:00:27.000" in lanes(page)
+    assert "node-1, the leader, was probably down. 26\xa0s" in lanes(page)
+    assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
     chart = page.one("div", class_="chart")
-    assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3", "Faults"]
+    assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
     _term, commits = chart.all("div", class_="graph")
     assert not commits.all("div", class_="stop"), "the pause is only possible"
     assert {bar.attributes["title"] for bar in commits.all("div", class_="hatch")} <= {"no data"}
@@ -200,7 +199,7 @@ def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     assert page.one("header").classes() == {"degraded"}
     assert page.one("h1").text.startswith("node-1 is probably down")
     assert "Not resolved." in page.one("header").text
-    assert "probably down, 08:00:10.000 to 08:00:20.000, 10.0\xa0s" in lanes(page)
+    assert "probably down, 08:00:10.000 to 08:00:20.000" in lanes(page)
 
 
 @pytest.mark.slow

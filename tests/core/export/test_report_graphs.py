@@ -11,14 +11,12 @@ import pytest
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey
 from helios_desktop.core.cluster.history.series_store import SeriesStore
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export.report_graphs import (
     COLUMNS,
     MAX_CURVES,
-    Bar,
     Curve,
     Curves,
-    add_bar,
     axis_ticks,
     chart,
     graph,
@@ -29,13 +27,14 @@ from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.graphs.time_axis import AxisRange
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.formatting import TimeFormatter
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault
-from tests.support.fold_driver import three_live
 from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.guide_server import EXAMPLES
 from tests.support.reports import record, report
@@ -91,30 +90,6 @@ def test_ticks_are_at_round_times() -> None:
     assert [tick.text for tick in ticks] == ["08:02", "08:04", "08:06", "08:08", "08:10", "08:12", "08:14", "08:16"]
 
 
-def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
-    bars: list[Bar] = []
-    for kind, since_s, until_s in (("candidate", 0, 10), ("candidate", 10, 20), ("leader", 20, 20.001)):
-        add_bar(bars, kind, (int(since_s * NS), int(until_s * NS)), SPAN, TimeFormatter(UTC, *SPAN), kind)
-    assert [(bar.kind, bar.x, bar.width, bar.text) for bar in bars] == [
-        ("candidate", 0, 3.33, "candidate"),
-        ("leader", 3.33, 0.15, "leader"),
-    ]
-
-
-def test_bar_does_not_claim_the_time_of_an_earlier_term() -> None:
-    bars: list[Bar] = []
-    for term, since_s in (5, 0), (6, 100):
-        add_bar(
-            bars,
-            "leader",
-            (since_s * NS, (since_s + 100) * NS),
-            SPAN,
-            TimeFormatter(UTC, *SPAN),
-            f"leader, term {term}",
-        )
-    assert [(bar.text, bar.since_ns) for bar in bars] == [("leader, term 5", 0), ("leader, term 6", 100 * NS)]
-
-
 def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
     series = Series()
     store = SeriesStore()
@@ -141,22 +116,6 @@ def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
         ("Latency of request_vote", "7"),
     ]
     assert {line.name for line in drawn[0].lines} == {"avg", "min", "max"}
-
-
-def test_bars_join_only_their_neighbours_and_stay_within_the_chart() -> None:
-    bars: list[Bar] = []
-    for kind, since_s, until_s, name in (
-        ("follower", 60, 90, "follower"),
-        ("follower", 90, 120, "follower"),
-        ("follower", 180, 240, "follower"),
-        ("candidate", 240, 246, "too narrow for a label"),
-        ("leader", 300, 300, "too short to be seen"),
-        ("leader", 301, 360, "term 3"),
-        ("lost", 600, 700, "stopped"),
-    ):
-        add_bar(bars, kind, (since_s * NS, until_s * NS), SPAN, TimeFormatter(UTC, *SPAN), name)
-    expected = [(10, 10, ""), (30, 10, ""), (40, 1, ""), (50, 10, "term 3"), (99.85, 0.15, "stopped")]
-    assert [(bar.x, bar.width, bar.text) for bar in bars] == expected
 
 
 def test_gaps_are_hatched_visibly_and_only_within_the_chart() -> None:
@@ -194,17 +153,23 @@ def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
     assert drawn.extreme == ""
 
 
-def test_lane_of_faults_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
+def test_lane_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
     outages = (
         Outage(TimeBounds(50 * NS, 60 * NS), 90 * NS, 99 * NS),
         Outage(TimeBounds(200 * NS, 205 * NS), 205 * NS, 210 * NS),
     )
-    summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState(outages=outages))], [], ())
-    rows = [fault("stopped", "a", -9, -1), fault("stopped", "b", 60, 120), fault("slow_replication", "c", 450, None)]
+    roles = {"a": (RoleSpan(Role.FOLLOWER, 1, 54 * NS, Reachability.REACHABLE),)}
+    summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState(outages=outages), roles=roles)], [], ())
+    rows = [fault("stopped", "a", -9, -1), fault("stopped", "a", 60, 120), fault("slow_replication", "a", 450, None)]
     drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None, rows)
-    bars = [(bar.kind, bar.x, bar.width, bar.text) for bar in dict(drawn.lanes)["Faults"]]
-    assert bars == [("lost", 10, 10, "b down"), ("affected", 75, 25, "c slow")]
-    assert [(bar.kind, bar.x, bar.width) for bar in drawn.shades] == [("stop", 10, 5)]
+    bars = [(bar.kind, bar.x, bar.width, bar.text) for bar in dict(drawn.lanes)["a"]]
+    assert bars == [
+        ("plain", 9, 1, ""),
+        ("lost", 10, 10, "down"),
+        ("plain", 20, 55, "follower"),
+        ("affected", 75, 25, "slow"),
+    ]
+    assert [(bar.kind, bar.x, bar.width) for bar in drawn.shades] == [("tint", 75, 25), ("stop", 10, 5)]
 
 
 def server_with_totals() -> Guide:
@@ -264,12 +229,3 @@ def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_li
     in_incident = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (25 * NS, 35 * NS), ("b",))
     assert in_incident.extreme == drawn.extreme
     assert in_incident.usual == drawn.usual
-
-
-def test_calm_cluster_has_an_empty_lane_of_faults() -> None:
-    driver = three_live()
-    driver.beat()
-    driver.wait(5)
-    span = driver.observations[0].received_ns, driver.now_ns
-    summary = RangeSummary([RecordedPart(*span, ClusterState(), driver.state, roles=driver.state.role_spans)], [], ())
-    assert chart(summary, Curves(span, []), TimeFormatter(UTC, *span), None).lanes[-1] == ("Faults", [])

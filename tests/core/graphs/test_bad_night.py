@@ -22,7 +22,7 @@ async def test_repeats_add_few_versions_of_their_incident_and_all_are_counted(tm
         leads = leader_lane(read_periods(reader, 0, LAST), 0)
     assert incident.faults[0].detail == "50 elections"
     assert len(incident.outages) == 50
-    assert [group.number for group in crowded_elections(leads, 21 * NS)] == [50]
+    assert [group.wins.total() for group in crowded_elections(leads, 21 * NS)] == [50]
     assert crowded_elections(leads, 19 * NS) == []
 
 

@@ -16,7 +16,7 @@ from tests.support.guide_messages import GATEWAY, Guide
 
 
 def bands_of(state: ClusterState) -> list[Band]:
-    return bands([GraphPeriod(0, state.now_ns, state, {}, ())], 0, state.now_ns)
+    return bands([GraphPeriod(0, state.now_ns, state, {})], 0, state.now_ns)
 
 
 def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
@@ -56,7 +56,7 @@ def test_only_the_certain_part_of_a_harmful_outage_is_red(
         certainty=certainty,
         may_be_over=may_be_over,
     )
-    (band,) = bands([GraphPeriod(0, 40 * NS, ClusterState(outages=(outage,)), {}, ())], 0, 41 * NS)
+    (band,) = bands([GraphPeriod(0, 40 * NS, ClusterState(outages=(outage,)), {})], 0, 41 * NS)
     assert ("probably" in band.text) is (outage.is_probable and red_until_s is not None)
     assert band == (8 * NS, (ended_s or 40) * NS, outage, red_until_s and (11 * NS, red_until_s * NS))
 
@@ -85,26 +85,24 @@ def test_lost_connection_stays_hatched_beside_a_time_with_the_status_turned_off(
 
 def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
     state = ClusterState(now_ns=40, outages=(Outage(TimeBounds(8, 11), 14, 17),))
-    assert len(bands([GraphPeriod(0, 20, state, {}, ()), GraphPeriod(20, 40, state, {}, ())], 0, 40)) == 1
+    assert len(bands([GraphPeriod(0, 20, state, {}), GraphPeriod(20, 40, state, {})], 0, 40)) == 1
 
 
 def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -> None:
     blind = tuple(BlindSpan(since * NS, until * NS) for since, until in ((5, 15), (30, 90), (100, 130), (140, 170)))
     off = tuple(Gap("", "topic_off", since * NS, until * NS, Topic.STATUS) for since, until in ((50, 60), (105, 125)))
     periods = [
-        GraphPeriod(10 * NS, 150 * NS, ClusterState(blind_spans=blind, off_spans=off), {}, ()),
-        GraphPeriod(151 * NS, 180 * NS, ClusterState(), {}, ()),
-        GraphPeriod(190 * NS, 200 * NS, ClusterState(), {}, ()),
+        GraphPeriod(10 * NS, 150 * NS, ClusterState(blind_spans=blind, off_spans=off), {}),
+        GraphPeriod(151 * NS, 180 * NS, ClusterState(), {}),
+        GraphPeriod(190 * NS, 200 * NS, ClusterState(), {}),
     ]
     every = [Band(since * NS, until * NS) for since, until in ((10, 15), (30, 50), (60, 90), (140, 150), (180, 190))]
     assert sorted(bands(periods, 0, 200 * NS)) == every
     assert sorted(bands(periods, 40 * NS, 140 * NS)) == every[1:3]
     outage = Outage(TimeBounds(1, 2), NS, NS)
-    assert bands([GraphPeriod(10, 20, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [
-        Band(10, 20, outage, (10, 20))
-    ]
+    assert bands([GraphPeriod(10, 20, ClusterState(outages=(outage,)), {})], 0, 40) == [Band(10, 20, outage, (10, 20))]
 
 
 def test_period_with_only_the_uncertain_end_of_an_outage_has_no_red() -> None:
     outage = Outage(TimeBounds(8, 11), 14, 30)
-    assert bands([GraphPeriod(20, 40, ClusterState(outages=(outage,)), {}, ())], 0, 40) == [Band(20, 30, outage)]
+    assert bands([GraphPeriod(20, 40, ClusterState(outages=(outage,)), {})], 0, 40) == [Band(20, 30, outage)]

@@ -1,74 +1,95 @@
-"""The lane of a member agrees with that of the leaders."""
+"""The lane of a member agrees with that of the leaders, and with the rows of its faults."""
+
+from collections import Counter
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_at, leadership_intervals
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan
-from helios_desktop.core.graphs.lanes import Elections, crowded_elections, leader_lane, member_lanes
+from helios_desktop.core.graphs.lanes import Elections, LaneData, Part, crowded_elections
 from helios_desktop.core.graphs.periods import GraphPeriod
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.times import TimeBounds
+from helios_desktop.core.timeline.fault_bars import fault_bars
+from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS
+from tests.core.timeline.periods import fault, outage
 from tests.support.fold_driver import three_live
-from tests.support.incidents import incident_of
 
 
-def test_leader_does_not_lead_during_an_outage_and_repeated_trouble_is_one_part() -> None:
+def role(name: Role | None, since_s: int, reach: Reachability = Reachability.REACHABLE) -> RoleSpan:
+    return RoleSpan(name, since_s, since_s * NS, reach)
+
+
+def lanes_of(state: ClusterState, *rows: Row, since_s: int = 0) -> LaneData:
+    return LaneData([GraphPeriod(0, 100 * NS, state, {})], fault_bars(rows), TimeScale(since_s * NS, 100 * NS, 500))
+
+
+def bars(parts: list[Part]) -> list[tuple[int, int, str]]:
+    return [(part.since_ns // NS, part.until_ns // NS, " ".join(part.labels[0].split())) for part in parts]
+
+
+def test_lane_is_empty_where_nothing_is_known_but_shows_a_leader_that_others_name() -> None:
     roles = (
-        RoleSpan(Role.LEADER, 1, 0, Reachability.REACHABLE),
-        RoleSpan(Role.CANDIDATE, 2, 13, Reachability.PARTITIONED),
-        RoleSpan(Role.UNKNOWN, None, 20, Reachability.UNREACHABLE),
-        RoleSpan(Role.CANDIDATE, 3, 30, Reachability.REACHABLE),
-        RoleSpan(Role.CANDIDATE, 4, 32, Reachability.REACHABLE),
+        role(Role.LEADER, 0),
+        role(Role.FOLLOWER, 13, Reachability.UNREACHABLE),
+        role(Role.UNKNOWN, 20),
+        role(Role.CANDIDATE, 30),
+        role(Role.CANDIDATE, 32),
     )
-    led = LeadershipSpan("a", 1, 0, 13), LeadershipSpan("b", 2, 17)
-    outage = Outage(TimeBounds(8, 11), 14, 17, is_leaderless=True)
-    state = ClusterState(now_ns=40, role_spans={"a": roles}, leaderships=led, outages=(outage,))
-    periods = [GraphPeriod(0, 40, state, {}, ())]
-    assert [part[:4] for part in member_lanes(periods, leader_lane(periods, 0), 0)["a"]] == [
-        ("leader", 0, 11, "leader"),
-        ("unknown", 11, 13, "unknown"),
-        ("lost", 13, 30, "unreachable"),
-        ("candidate", 30, 40, "candidate"),
+    led = LeadershipSpan("a", 1, 0, 13 * NS), LeadershipSpan("b", 2, 17 * NS)
+    stop = Outage(TimeBounds(8 * NS, 11 * NS), 14 * NS, 17 * NS, is_leaderless=True)
+    lanes = lanes_of(ClusterState(role_spans={"a": roles}, leaderships=led, outages=(stop,)))
+    assert bars(lanes.of_node("a")) == [(0, 11, "★ leader, term 1"), (30, 100, "candidate")]
+    assert bars(lanes.of_node("b")) == [(17, 100, "★ leader, term 2")]
+    assert [part.word for part in lanes.of_leaders()] == ["a", "no leader", "b"]
+
+
+def test_worst_fault_is_shown_for_the_time_of_its_row_and_a_lesser_one_keeps_the_star() -> None:
+    lanes = lanes_of(
+        ClusterState(leaderships=(LeadershipSpan("a", 1, 0, 35 * NS),)),
+        fault("slow_replication", "a", 10, 60),
+        fault("stopped", "a", 30, 50),
+        fault("stopped", "b", 40, None),
+        fault("other_cluster", "a", 1, None),
+        outage(3, 5),
+    )
+    assert bars(lanes.of_node("a")) == [
+        (0, 10, "★ leader, term 1"),
+        (10, 30, "★ slow"),
+        (30, 50, "down"),
+        (50, 60, "slow"),
     ]
+    assert bars(lanes.of_faults()) == [
+        (10, 30, "a slow"),
+        (30, 40, "a down"),
+        (40, 50, "a, b down"),
+        (50, 100, "b down"),
+    ]
+    assert bars(lanes.of_cluster()) == [(3, 5, "no writes")]
 
 
-def test_lanes_have_the_members_and_the_parts_of_the_visible_time() -> None:
-    def role(name: Role | None, since_ns: int, reach: Reachability = Reachability.REACHABLE) -> RoleSpan:
-        return RoleSpan(name, 1, since_ns, reach)
-
+def test_removed_member_has_a_lane_only_in_its_time() -> None:
     follower = role(Role.FOLLOWER, 0)
-    stop = incident_of("stopped", ["node2"], 30, 40)
-    state = ClusterState(
-        members=three_live().state.members,
-        leaderships=(LeadershipSpan("node1", 1, 0),),
-        blind_spans=(BlindSpan(50, 60), BlindSpan(90)),
-        role_spans={
-            "node1": (role(Role.LEADER, 0),),
-            "node2": (follower, role(Role.FOLLOWER, 30, Reachability.UNREACHABLE), role(Role.CANDIDATE, 40)),
-            "node3": (follower, role(Role.LEADER, 15), role(Role.FOLLOWER, 25), role(Role.CANDIDATE, 120)),
-            "removed early": (follower, role(None, 15)),
-            "removed late": (follower, role(None, 70)),
-        },
-    )
-    unrelated = incident_of("member_lists_differ", ["node2"], 35, 90)
-    periods = [GraphPeriod(10, 100, state, {}, (stop, unrelated))]
-    leads = leader_lane(periods, 20)
-    assert [(lead.leader, lead.since_ns) for lead in leads] == [("node1", 10), (None, 50), ("node1", 60), (None, 90)]
-    assert [lead.until_ns for lead in leads] == [50, 60, 90, 100]
-    assert leader_lane(periods, 55) == leads[1:]
-    lanes = member_lanes(periods, leads, 20)
-    assert {node: [part[1:4] for part in parts] for node, parts in lanes.items()} == {
-        "node1": [(10, 50, "leader"), (50, 60, "unknown"), (60, 90, "leader"), (90, 100, "unknown")],
-        "node2": [(10, 30, "follower"), (30, 40, "down"), (40, 100, "candidate")],
-        "node3": [(15, 25, "unknown"), (25, 100, "follower")],
-        "removed late": [(10, 70, "follower")],
-    }
+    roles = {"node1": (follower,), "early": (follower, role(None, 15)), "late": (follower, role(None, 70))}
+    lanes = lanes_of(ClusterState(members=three_live().state.members, role_spans=roles), since_s=20)
+    assert lanes.nodes == ["late", "node1"]
+    assert bars(lanes.of_node("late")) == [(0, 70, "follower")]
+
+
+def test_crowded_elections_are_one_bar_in_the_lanes_of_their_winners() -> None:
+    led = tuple(LeadershipSpan("ab"[second % 2], second, second * NS, (second + 1) * NS) for second in range(10, 51))
+    lanes = lanes_of(ClusterState(leaderships=led))
+    assert (11, 50, "40 elections") in bars(lanes.of_leaders())
+    assert bars(lanes.of_node("b")) == [(11, 50, "40 elections, won 20")]
+    assert lanes.of_node("c") == []
 
 
 def test_three_elections_in_quick_succession_are_a_crowd() -> None:
     terms = {0: 1, 100: 2, 105: 3, 107: 3, 110: 4, 200: 5, 205: 6}
     leads = [LeadershipInterval("a", term, at_ns, at_ns + 1) for at_ns, term in terms.items()]
-    assert crowded_elections(leads, 10) == [Elections(100, 110, 3)]
+    assert crowded_elections(leads, 10) == [Elections(100, 110, Counter(a=3))]
 
 
 def test_leadership_at_a_time_is_that_of_the_lane() -> None:

@@ -47,7 +47,7 @@ def data(*lines: str, kind: SeriesKind = "lag", **fields: Any) -> VisibleData:
         for n, line in enumerate(lines, 1)
     }
     state = fields.pop("state", ClusterState())
-    return VisibleData([GraphPeriod(0, 160 * NS, state, series, ())], SCALE, 160 * NS, state)._replace(**fields)
+    return VisibleData([GraphPeriod(0, 160 * NS, state, series)], SCALE, 160 * NS, state)._replace(**fields)
 
 
 def off(*spans_s: tuple[int, int | None]) -> ClusterState:
@@ -182,8 +182,8 @@ def test_list_leaves_out_the_mean_of_a_leadership_that_has_ended(stepped_down_s:
 
 def test_subscription_is_off_no_longer_than_its_run() -> None:
     periods = [
-        GraphPeriod(0, 120 * NS, off((10, 20), (90, None)), {}, ()),
-        GraphPeriod(130 * NS, 200 * NS, off((140, 150), (170, None)), {}, ()),
+        GraphPeriod(0, 120 * NS, off((10, 20), (90, None)), {}),
+        GraphPeriod(130 * NS, 200 * NS, off((140, 150), (170, None)), {}),
     ]
     assert tuple(visible_off_spans(periods, Topic.STATUS, SCALE)) == off((90, 120), (140, 150)).off_spans
 

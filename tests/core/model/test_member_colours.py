@@ -9,4 +9,4 @@ def test_nine_members_differ_in_colour_or_stroke_whatever_their_order() -> None:
     assert len(set(colours.values())) == len(names)
     assert colours == member_colours(names)
     assert len({colour.dark for colour in colours.values()}) == len({colour.light for colour in colours.values()}) == 7
-    assert colours["node8"] == colours["node1"]._replace(stroke="dashed")
+    assert [colours[name].stroke for name in ("node3", "node4", "node7")] == ["solid", "dashed", "dotted"]

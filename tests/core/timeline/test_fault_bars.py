@@ -1,4 +1,4 @@
-"""The bars of the lane *Faults*, and the times that *usually* leaves out."""
+"""The bars of the faults, and the times that *usually* leaves out."""
 
 import math
 
@@ -11,35 +11,18 @@ from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault, outage, period
 
 
-def test_faults_that_touch_share_a_bar() -> None:
-    times_s = (10, 30), (12, 15), (30, 40), (31, 32), (41, 50), (60, None), (90, 95)
-    rows = [fault("stopped", "a", *span_s) for span_s in times_s]
-    assert [(bar.since_ns, bar.until_ns, bar.rows) for bar in fault_bars(rows[::-1])] == [
-        (10 * NS, 40 * NS, rows[:4]),
-        (41 * NS, 50 * NS, rows[4:5]),
-        (60 * NS, None, rows[5:]),
-    ]
-
-
 @pytest.mark.parametrize(
-    ("rows", "label", "is_critical"),
+    ("row", "nodes", "word", "is_critical"),
     [
-        ([fault("stopped", "a", 1, 9, severity=Severity.NOTICE)], "a down", True),
-        ([fault("frozen", "a", 1, 9, is_probable=True)], "a probably frozen", True),
-        ([fault("slow_replication", "a", 1, 9)], "a slow", False),
-        ([fault("slow_replication", "a", 1, 3), fault("stopped", "a", 2, 9)], "a down", True),
-        ([fault("novelty", "a", 1, 9)], "a novelty", False),
-        ([fault("novelty", "", 1, 9)], "novelty", False),
-        ([fault("no_leader", "", 1, 9, severity=Severity.CRITICAL), fault("stopped", "a", 2, 3)], "a down", True),
-        ([fault("stopped", node, 1, 9) for node in "abc"], "a, b, c", True),
-        ([fault("stopped", node, 1, 9) for node in "abcd"], "4 nodes", True),
-        ([outage(3, 9)], "no writes", True),
+        (fault("stopped", "a", 3, 9, severity=Severity.NOTICE), ("a",), "down", True),
+        (fault("frozen", "a", 3, 9, is_probable=True), ("a",), "probably frozen", True),
+        (fault("slow_replication", "a", 3, 9), ("a",), "slow", False),
+        (fault("novelty", "", 3, 9, severity=Severity.CRITICAL), (), "novelty", False),
+        (outage(3, 9), (), "no writes", True),
     ],
 )
-def test_label_and_colour(rows: list[Row], label: str, is_critical: bool) -> None:
-    (bar,) = fault_bars(rows)
-    assert " ".join(bar.label.split()) == label
-    assert bar.is_critical == is_critical
+def test_word_and_colour(row: Row, nodes: tuple[str, ...], word: str, is_critical: bool) -> None:
+    assert fault_bars([row]) == [(3 * NS, 9 * NS, nodes, word, is_critical, row)]
 
 
 def test_only_trouble_has_a_bar_but_a_rise_in_latency_is_unusual_too() -> None:

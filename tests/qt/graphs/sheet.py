@@ -19,7 +19,6 @@ WIDTH = 1_000
 SCALE = TimeScale(0, WIDTH * NS, WIDTH)
 """One pixel is one second."""
 STYLE = GraphStyle(DARK, Measures(), TimeStyle.UTC, short_names(NAMES), {}, (), ())
-HATCH_PX = 8
 
 
 class Text(NamedTuple):
@@ -36,18 +35,18 @@ class _Painter(QPainter):
 
     def drawText(self, *arguments: Any, **_options: Any) -> Any:
         area, _alignment, words = arguments
+        area = self.transform().mapRect(area)
         right = area.left() + QFontMetricsF(self.font()).horizontalAdvance(words)
         self.texts.append(Text(area.left(), right, area.center().y(), words))
 
 
-def painted(paint: Callable[[QPainter], None], origin_y: int = 0) -> tuple[QImage, list[Text]]:
+def painted(paint: Callable[[QPainter], None]) -> tuple[QImage, list[Text]]:
     """Return a picture without its texts, and these from left to right. Fail if they overlap or are cut off."""
     picture = QImage(WIDTH, 60, QImage.Format.Format_RGB32)
     picture.fill(DARK.background)
     painter = _Painter(picture)
     painter.texts = []
     with painter:
-        painter.translate(0, origin_y)
         paint(painter)
     texts = sorted(painter.texts)
     assert all(0 <= text.left <= text.right <= WIDTH for text in texts)

@@ -1,17 +1,15 @@
 """When the graphs are drawn, which of them, and for what time."""
 
 import pytest
-from PySide6.QtCore import QRect, QSettings
-from PySide6.QtGui import QColor
+from PySide6.QtCore import QSettings
 from PySide6.QtTest import QSignalSpy
 
 from helios_desktop.core.graphs.definitions import standard_graphs
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.graphs.sheet import filled, marked, row
+from tests.qt.graphs.sheet import filled, row
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
 from tests.support.qt.graphs import NBSP, drawn, fault_row, legend, place, run
@@ -174,53 +172,33 @@ def test_faults_have_a_bar_and_those_that_lose_no_member_tint_the_plots(panel: G
     plot = panel.drawn[0]
 
     def near(*times_s: int) -> object:
-        return pytest.approx([place(panel, START_S + at_s).x() for at_s in times_s], abs=1)
+        return pytest.approx([place(panel, START_S + at_s).x() for at_s in times_s], abs=4)  # round corners
 
-    leader, faults = (row(picture, number * plot.style.measures.lane - BELOW_LINE_PX) for number in (1, 2))
-    assert filled(leader, plot.style.colour_of("node1")) == near(5, 40)
-    assert [filled(faults, DARK.critical), filled(faults, DARK.warning)] == [near(10, 12), near(20, 25, 30, 40)]
+    leader, faults = (row(picture, number * plot.style.measures.lane) for number in (0, 1))
+    assert filled(leader, DARK.accent_fill) == near(5, 40)
+    assert [filled(faults, DARK.critical_fill), filled(faults, DARK.warning_fill)] == [
+        near(10, 12),
+        near(20, 25, 30, 40),
+    ]
     pixels = row(picture, round(plot.area.bottom()) - 9)
     tint = pixels[place(panel, START_S + 22).x()]
     assert filled(pixels, tint) == near(20, 25, 30, 40)
     assert DARK.background.red() < tint.red() < DARK.warning.red() / 3, "amber lines must stand out from it"
 
 
-def test_each_lane_has_its_name_and_the_leader_its_star_only_in_the_present(
-    panel: GraphsPanel, live: FakeCluster
-) -> None:
-    def gutter() -> list[list[QColor]]:
-        picture = drawn(panel).grab(QRect(0, 0, panel.gutter, panel.lanes_px)).toImage()
-        return [row(picture, y) for y in range(picture.height())]
-
-    show(panel.view, live.monitor)
-    settle(panel)
-    heights = QSignalSpy(panel.heights_changed)
-    panel.toggle_node_lanes()
-    settle(panel)
-    assert heights.count() == 1
-    lane_px = panel.lanes_px // 5
-    present = gutter()
-    for top in range(0, panel.lanes_px, lane_px):
-        inked = [y for y in range(lane_px) if marked(present[top + y])]
-        assert 0 < inked[0] < lane_px / 2 < inked[-1] < lane_px - 1
-    assert {y // lane_px for y, pixels in enumerate(present) if DARK.accent in pixels} == {2}
-    panel.view.navigator.select_time(at(-5))
-    assert not any(DARK.accent in pixels for pixels in gutter())
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize(("height", "nodes", "lanes"), [(800, 3, 0), (1_080, 7, 7), (1_080, 9, 0)])
+@pytest.mark.parametrize(("height", "nodes", "lanes"), [(47, 3, 0), (48, 3, 3), (120, 7, 7), (120, 9, 0)])
 def test_nodes_have_lanes_if_there_is_room_or_on_request_in_any_time_range(
     panel: GraphsPanel, live: FakeCluster, height: int, nodes: int, lanes: int
 ) -> None:
     names = [f"node{number}" for number in range(1, nodes + 1)]
     live.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 4, "peers": names[1:]})
-    panel.setFixedHeight(height)
+    panel.lanes_room_px = height
     show(panel.view, live.monitor)
-    assert [lane.node for lane in panel.node_lanes] == names[:lanes], "already before the first frame"
+    assert panel.node_lanes == names[:lanes], "already before the first frame"
     panel.range.select(START_S - 900, START_S - 800)
     panel.toggle_node_lanes()
-    assert [lane.node for lane in drawn(panel).node_lanes] == names[lanes:]
+    assert drawn(panel).node_lanes == names[lanes:]
 
 
 @pytest.mark.slow
@@ -244,3 +222,12 @@ def test_node_that_joins_later_does_not_shorten_the_lanes(panel: GraphsPanel, li
     live.wait(1)
     show(panel.view, live.monitor)
     assert [(lead.leader, lead.since_ns) for lead in drawn(panel).lanes.leads] == [("node1", at(0))]
+
+
+def test_node_has_one_colour_whichever_former_nodes_are_shown(panel: GraphsPanel, live: FakeCluster) -> None:
+    show(panel.view, live.monitor)
+    present = drawn(panel).drawn[0].style.colours
+    with_one = panel.view.colours_with(["former2"])
+    with_both = panel.view.colours_with(["former1", "former2"])
+    assert present.items() < with_one.items() < with_both.items()
+    assert len({colour.dark for colour in with_both.values()}) == 5

@@ -59,7 +59,7 @@ def graph_of(lines: Sequence[GraphLine], peaks: Sequence[float], pointed_ns: int
     }
     graph.update(
         VisibleData(
-            [GraphPeriod(0, SCALE.until_ns, state, series, ())], SCALE, SCALE.until_ns, state, pointed_ns=pointed_ns
+            [GraphPeriod(0, SCALE.until_ns, state, series)], SCALE, SCALE.until_ns, state, pointed_ns=pointed_ns
         )
     )
     return PlacedGraph(graph, QRectF(), STYLE._replace(colours=COLOURS))

@@ -31,7 +31,7 @@ def test_tool_tip_is_about_the_graph_or_lane_at_the_pointer(panel: GraphsPanel) 
     assert tip(panel, place(panel, START_S + 20, first.y())).startswith("node2: 4")
     assert tip(panel, QPoint(20, second.y())).startswith("Commits")
     assert panel.pointed_ns is None
-    assert [tip(panel, QPoint(20, y)) for y in (44, 65, 103)] == ["node1", "node2", "node3"]
+    assert [tip(panel, QPoint(20, y)) for y in (2, 24, 46)] == ["node1", "node2", "node3"]
     user.point(panel, QPoint(panel.width() - 5, second.y() + 30))
     assert not panel.toolTip()
 

@@ -195,7 +195,7 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     user.click(panel, place(panel, recorded.now_s - 3, y=10))
     assert view.viewpoint.row is not None
     assert view.viewpoint.row.at_ns == drawn(panel).lanes.leads[-1].since_ns
-    assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader node2")
+    assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader: node2")
     panel.close_files()
 
 
@@ -349,7 +349,7 @@ def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: Fa
     loader = SampleLoader(Tasks(), lambda: None)
     now_ns = live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
-    replayed = GraphPeriod(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore(), ())
+    replayed = GraphPeriod(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore())
     loader.periods = (replayed,)
     loader.is_loading = True
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)

@@ -68,7 +68,7 @@ def plot_of(
     graph = GraphRow(next(known for known in standard_graphs() if known.key == COMMIT_RATE))
     scale = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000)
     state = ClusterState(off_spans=off)
-    graph.update(VisibleData([GraphPeriod(*scale[:2], state, series, ())], scale, scale.until_ns, state))
+    graph.update(VisibleData([GraphPeriod(*scale[:2], state, series)], scale, scale.until_ns, state))
     if selected_above is not None:
         graph.definition = replace(graph.definition, threshold=selected_above, is_low_bad=False)
         graph.update(graph.data._replace(focus_s=(START_S, START_S + span_s)))

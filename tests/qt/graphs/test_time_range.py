@@ -78,7 +78,7 @@ def test_no_lowest_value_is_claimed_for_a_time_without_data(
     commits = GraphRow(next(graph.definition for graph in drawn(panel).graphs if graph.definition.is_low_bad))
     (incident,) = state.open_incidents
     scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
-    period = GraphPeriod(scale.since_ns, scale.until_ns, state, projection.series, ())
+    period = GraphPeriod(scale.since_ns, scale.until_ns, state, projection.series)
     focus_s = incident.since_ns / NS, (incident.over_ns or 0) / NS
     commits.update(VisibleData([period], scale, state.now_ns, state, focus_s=focus_s))
     assert commits.reading.value == ""

@@ -16,7 +16,7 @@ from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.qt.graphs import drawn, place, tip
+from tests.support.qt.graphs import drawn, lane_y, place, tip
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.steps import arrived, click_event, loaded
 from tests.support.qt.user import choose_action, click, click_link, links, opened, press
@@ -325,17 +325,17 @@ async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWi
     QApplication.sendPostedEvents()
     style = charts.drawn[0].style
     plot_y = round(charts.drawn[0].area.center().y())
-    lane_y = charts.lanes_px - 5
-    (bar,) = style.faults
+    (bar,) = [bar for bar in style.faults if bar.nodes]
+    bar_y = lane_y(charts, bar.nodes[0])
     (band,) = [band for band in style.bands if band.outage]
     assert style.markers
     for at_ns, y, words in (
-        (made.fake.now_ns - NS, lane_y, "is partitioned"),
+        (made.fake.now_ns - NS, bar_y, "is partitioned"),
         (band.since_ns, plot_y, band.text),
         *((marker.at_ns, plot_y, marker.text) for marker in style.markers),
     ):
         assert " ".join(words.split()) in " ".join(tip(charts, place(charts, at_ns / NS, y)).split())
-    assert tip(charts, place(charts, bar.since_ns / NS - 3, lane_y)) == ""
+    assert "partitioned" not in tip(charts, place(charts, bar.since_ns / NS - 3, bar_y))
 
 
 @pytest.mark.slow

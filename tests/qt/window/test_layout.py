@@ -102,17 +102,19 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("height", "counts"), [(800, [0, 3, 0]), (1_080, [3, 0, 3])])
+@pytest.mark.parametrize(("height", "counts"), [(640, [0, 3, 0]), (700, [3, 0, 3])])
 async def test_lane_per_node_follows_the_height_until_the_user_chooses(
     watching: MainWindow, height: int, counts: list[int]
 ) -> None:
-    watching.resize(1_280, height)
+    watching.resize(1_366, height)
     charts = watching.panels.charts
     action = watching.commands["graphs.lanes"]
     for count in counts:
         QApplication.sendPostedEvents()
         assert len(drawn(charts).node_lanes) == count
-        assert charts.drawn[0].area.top() > (2 + count) * measures_for(1_280).lane
+        assert len(charts.lanes.shown) == (count or 2)
+        assert charts.drawn[0].area.top() > charts.lanes_px
+        assert charts.drawn[0].area.height() >= FIRST_GRAPH_PX
         choose_action(action)
         assert action.isChecked() is (count == 0)
 

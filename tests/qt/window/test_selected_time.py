@@ -20,7 +20,7 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.qt.graphs import drawn, latency_report, legend, place
+from tests.support.qt.graphs import drawn, lane_y, latency_report, legend, place
 from tests.support.qt.steps import arrived, click_event, click_time, loaded
 from tests.support.qt.user import click, click_link, click_row, fill, opened, press
 from tests.support.recordings import NODES, begin, elect, events_of, go_on, written
@@ -327,7 +327,7 @@ async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow,
     show(window.view, live.monitor)
     await loaded(window)
     charts = drawn(window.panels.charts)
-    click(charts, place(charts, live.now_s - 8, 10))
+    click(charts, place(charts, live.now_s - 8, lane_y(charts, "node2")))
     await loaded(window)
     (row,) = window.panels.timeline.rows.selected_rows()
     assert row.text.startswith("node2 became leader")

@@ -183,11 +183,13 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
         cluster.run(30, silent=silent)
     show(window.view, cluster.fake.monitor)
     await settle(window)
-    first, second = charts.drawn[0].style.faults
-    assert first.label == "node2 not responding"
-    assert second.label == "node3, node4"
-    assert second.until_ns is None
-    assert ((first.until_ns or 0) - first.since_ns) / NS == pytest.approx(35, abs=2)
+    window.resize(1_366, 700)
+    await settle(window)
+    _leaders, faults = charts.lanes.shown
+    first, *others = (box.part for box in faults.boxes["lost"])
+    assert first.text == "node2 not responding"
+    assert [part.word for part in others] == ["node3", "node3, node4"]
+    assert (first.until_ns - first.since_ns) / NS == pytest.approx(35, abs=2)
     for at_ns, words in ((first.since_ns + 10 * NS, "node2 was not responding"), (first.since_ns - 10 * NS, "")):
         user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
         assert words in charts.toolTip() if words else not charts.toolTip()

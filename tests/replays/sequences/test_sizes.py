@@ -47,7 +47,7 @@ def assert_no_contradiction(state: ClusterState) -> None:
         assert health.level is Health.CRITICAL, health.text
     if health.writes is Writes.STOPPED:
         assert (
-            bands([GraphPeriod(0, state.now_ns, state, SeriesStore(), ())], 0, state.now_ns + 1)[-1].outage
+            bands([GraphPeriod(0, state.now_ns, state, SeriesStore())], 0, state.now_ns + 1)[-1].outage
             == state.outages[-1]
         )
         assert state.outages[-1].is_lasting

@@ -117,3 +117,9 @@ def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
         incident=incident,
         fault=incident.faults[0],
     )
+
+
+def lane_y(panel: GraphsPanel, name: str) -> int:
+    """Return the y of the middle of a lane."""
+    names = [lane.name for lane in drawn(panel).lanes.shown]
+    return round((names.index(name) + 0.5) * panel.lanes_px / len(names))
