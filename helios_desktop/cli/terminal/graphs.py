@@ -166,7 +166,7 @@ def graph_rows(view: ViewState, graph: MemberGraph, range_s: int, width: int, he
     label_width = max(name_width(view, width) + 2, len("Commits")) + 1
     plot_width = width - label_width - 2 * _VALUE_WIDTH
     axis = TimeAxis(view.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
-    periods = [GraphPeriod(since_ns=0, until_ns=view.state.now_ns, state=view.state, series=view.series, incidents=())]
+    periods = [GraphPeriod(since_ns=0, until_ns=view.state.now_ns, state=view.state, series=view.series)]
     shades = _shades(periods, axis)
 
     all_names = graph.names(view)

@@ -20,7 +20,7 @@ class MemberColour(NamedTuple):
 _COLOURS: Final = (
     ("#3fbfe4", "#08749c"),
     ("#c592f0", "#8a3fc7"),
-    ("#d3dcea", "#4a5a70"),
+    ("#d3dcea", "#2b2f36"),
     ("#ff8fc0", "#c2257f"),
     ("#7c7cff", "#2a2aa8"),
     ("#b9e8a0", "#587a00"),
