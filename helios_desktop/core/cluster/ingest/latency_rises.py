@@ -140,9 +140,7 @@ def _next_level(
     rise = level.rise
     if rise is None:
         min_values = 1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES
-        interval_ns = min(max(1, now_ns - level.last_ns), _MAX_INTERVAL_NS) if level.last_ns else STATUS_PERIOD_NS
-        unknown_ns = (STATUS_PERIOD_NS,) * (len(level.usual_ms) - len(level.intervals_ns))
-        intervals_ns = (*unknown_ns, *level.intervals_ns, interval_ns)
+        intervals_ns = _intervals_until(level, now_ns)
         usual_ms = _median_over_time(level, intervals_ns) if len(level.usual_ms) >= min_values else None
         if usual_ms is None or value_ms < _threshold_ms(usual_ms):
             values_ms = (*level.usual_ms, value_ms)
@@ -164,8 +162,16 @@ def _next_level(
     return replace(level, rise=rise), rise
 
 
+def _intervals_until(level: LatencyLevel, now_ns: int) -> tuple[int, ...]:
+    """Return the time before each usual value, and the time after the last. An unknown one is a status period."""
+    unknown_count = len(level.usual_ms) - len(level.intervals_ns)
+    unknown_ns = (STATUS_PERIOD_NS,) * unknown_count
+    passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
+    return *unknown_ns, *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
+
+
 def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> float:
-    """Return the usual latency, given the time before each value and the time after the last."""
+    """Return the usual latency, given the result of `_intervals_until`."""
     # A mean is about the time before its message, but a reported average holds until the next one.
     durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]
     ranking = sorted(zip(level.usual_ms, durations_ns, strict=True))
