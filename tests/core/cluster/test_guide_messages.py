@@ -107,7 +107,8 @@ def test_metric_that_later_messages_lack_keeps_its_time_and_is_not_continued() -
         guide.run(5)
         guide.frame(GATEWAY, "custom_metrics", queue)
     assert guide.observer(GATEWAY).report.lacking_metrics_ns == {"idle": sent_ns, "request_count": sent_ns}
-    ended = {key.name for key, series in guide.series.items() if series.last_s <= sent_ns / NS + 5}
+    metrics = guide.series.of_kinds("gauge", "counter")
+    ended = {key.name for key, series in metrics if series.last_s <= sent_ns / NS + 5}
     assert ended == {"idle", "request_count"}
 
 

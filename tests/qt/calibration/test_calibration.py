@@ -136,11 +136,8 @@ def check_pointer(window: MainWindow, log: Log, at_s: float) -> None:
         for name in true_lines(log, graph):
             # The three servers are told one after the other that a subscription ends.
             if not any(entry.type == "metrics off" and abs(entry.at_s - pointed_s) < 1 for entry in log):
-                assert shown.get(name) == shown_as(true_value(log, graph, name, pointed_s), graph), (
-                    graph,
-                    name,
-                    pointed_s,
-                )
+                value = true_value(log, graph, name, pointed_s)
+                assert shown.get(name) == shown_as(value, graph), (graph, name, pointed_s)
     user.point(window.panels.header.cluster)
 
 
