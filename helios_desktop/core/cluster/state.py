@@ -81,11 +81,18 @@ class RateSample(Struct, frozen=True, gc=False):
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """The value of a counter at `at_ns`, from which its next rate is computed. `delay_ns` is as in `SenderClock`."""
+    """The value of a counter at `at_ns`, from which its next rate is computed.
+
+    Attributes:
+        delay_ns: As in `SenderClock`.
+        is_starting: For a commit index: the node may have restarted, and has had no leader since. The index is not
+            persistent, so it can be that of an old snapshot.
+    """
 
     at_ns: EpochNs
     value: int | float
     delay_ns: DurationNs = 0
+    is_starting: bool = False
 
     @property
     def sent_ns(self) -> EpochNs:
@@ -102,6 +109,8 @@ class SenderClock(Struct, frozen=True, gc=False):
         earliest_ns: The earliest arrival, with that delay, of a message that was sent exactly at the timestamp.
         latest_ns: The latest such arrival; 0 before the first timestamp. The two differ only with whole seconds.
         advanced_ns: When the timestamp last grew; 0 if it has not since the start or a jump.
+        arrived_ns: When the last timestamp arrived.
+        silence_ns: The longest time between two messages while the timestamp stands still.
     """
 
     delay_ns: DurationNs = 0
@@ -109,6 +118,8 @@ class SenderClock(Struct, frozen=True, gc=False):
     earliest_ns: EpochNs = 0
     latest_ns: EpochNs = 0
     advanced_ns: EpochNs = 0
+    arrived_ns: EpochNs = 0
+    silence_ns: DurationNs = 0
 
 
 class MessageCounters(Struct, frozen=True, gc=False):

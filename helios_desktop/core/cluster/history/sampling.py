@@ -224,9 +224,7 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     # A leader finds all that was committed in one step (Raft paper §8). Below that, it has begun a new log.
     reached_index = last.value if after.report.has_role(Role.LEADER) else math.inf
     is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached_index
-    # The commit index is not persistent: after a restart, it is 0 or that of a snapshot until there is a leader.
-    is_starting = first.value == 0 or all(status.has_leader is False for status in before.report.statuses)
-    is_learning = is_starting or _has_rejoined(before, after)
+    is_learning = first.value == 0 or first.is_starting or _has_rejoined(before, after)
     if is_behind or (commits > 0 and is_learning):
         return
 

@@ -55,20 +55,20 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
     previous = before.report.status
     status = after.report.status
     last = after.commit_sample
-    index = None if status is None else status.value.commit_index
-    if index is None:
+    if status is None or status.value.commit_index is None:
         return replace(after, commit_sample=None)
 
-    is_steady = (
-        previous is not None
-        and previous.observation.epoch == after.connection.epoch
-        and now_ns - previous.at_ns >= _TOGETHER_NS
-    )
-    sample = CounterSample(now_ns, index, after.status_clock.delay_ns)
-    is_too_soon = (
-        last is not None and index >= last.value and not is_rate_interval(after, sample.sent_ns - last.sent_ns)
-    )
-    return after if is_steady and is_too_soon else replace(after, commit_sample=sample)
+    has_no_leader = status.value.has_leader is False
+    sample = CounterSample(now_ns, status.value.commit_index, after.status_clock.delay_ns, is_starting=has_no_leader)
+    if previous is None or last is None:
+        return replace(after, commit_sample=sample)
+    if previous.observation.epoch != after.connection.epoch or sample.value < last.value:
+        return replace(after, commit_sample=sample)
+
+    is_steady = now_ns - previous.at_ns >= _TOGETHER_NS
+    if is_steady and not is_rate_interval(after, sample.sent_ns - last.sent_ns):
+        return after
+    return replace(after, commit_sample=replace(sample, is_starting=has_no_leader and last.is_starting))
 
 
 def _sample_latency(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:

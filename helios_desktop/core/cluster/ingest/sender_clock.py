@@ -5,6 +5,8 @@ Only the time between two timestamps counts, so it does not matter how wrong the
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.state import SenderClock
 from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 
@@ -31,15 +33,25 @@ def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClo
     timestamp_us = timestamp_ns // _NS_PER_US
     resolution_ns = 0 if "." in timestamp else NS
     passed_ns = (timestamp_us - clock.timestamp_us) * _NS_PER_US
+    interval_ns = now_ns - clock.arrived_ns
+    silence_ns = max(clock.silence_ns, interval_ns)
     if not passed_ns and now_ns - clock.advanced_ns >= 2 * resolution_ns:
-        return clock
+        return replace(clock, arrived_ns=now_ns, silence_ns=silence_ns)
 
     earliest_ns = clock.earliest_ns + passed_ns
     latest_ns = clock.latest_ns + passed_ns
     expected_ns = min(max(now_ns, earliest_ns), latest_ns + resolution_ns)
     change_ns = now_ns - expected_ns
-    if not clock.latest_ns or passed_ns < 0 or abs(change_ns) > _MAX_CHANGE_NS:
-        return SenderClock(clock.delay_ns, timestamp_us, earliest_ns=now_ns - resolution_ns, latest_ns=now_ns)
+    if abs(change_ns) > resolution_ns:
+        # The arrival says nothing about the fraction of the second. Either end of it could double the error.
+        change_ns = now_ns - (earliest_ns + latest_ns + resolution_ns) // 2
+
+    # A delay only grows while nothing arrives. Otherwise, the sender's clock has stood still.
+    is_plausible = -_MAX_CHANGE_NS <= change_ns <= min(_MAX_CHANGE_NS, silence_ns + resolution_ns)
+    if not clock.latest_ns or passed_ns < 0 or not is_plausible:
+        return SenderClock(
+            clock.delay_ns, timestamp_us, earliest_ns=now_ns - resolution_ns, latest_ns=now_ns, arrived_ns=now_ns
+        )
 
     return SenderClock(
         delay_ns=clock.delay_ns + change_ns,
@@ -47,4 +59,5 @@ def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClo
         earliest_ns=max(earliest_ns + change_ns, now_ns - resolution_ns),
         latest_ns=min(latest_ns + change_ns, now_ns),
         advanced_ns=now_ns if passed_ns else clock.advanced_ns,
+        arrived_ns=now_ns,
     )

@@ -437,6 +437,18 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
     assert highest_rate(driver) == 10.0
 
 
+@pytest.mark.parametrize(("waiting_index", "rate"), [(1_000, 10), (200, 0)], ids=["survivor", "from a snapshot"])
+def test_first_commits_after_a_long_election_count_unless_the_node_restarted(waiting_index: int, rate: int) -> None:
+    driver = FoldDriver("node1")
+    driver.status("node1", "Leader", commit=1_000)
+    for term in range(2, 22):
+        driver.wait(5)
+        driver.status("node1", "Candidate", term, waiting_index, leader=None)
+    driver.wait(5)
+    driver.status("node1", "Leader", 22, commit=1_050)
+    assert highest_rate(driver) == rate
+
+
 def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
     times_s = np.arange(10.0)
     assert longest_gap_s(times_s, 5, 11) == 0
