@@ -10,7 +10,6 @@ from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, age_text, count_text, time_text
-from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
@@ -156,7 +155,7 @@ class RowDelegate(QStyledItemDelegate):
 
         (node,) = nodes
         name = fit_name(view.names, node, px, room_px, QFont.Weight.Normal)
-        colour = member_colours([*view.latest.role_spans, *view.latest.members]).get(node)
+        colour = view.colours_with(()).get(node)  # a row can name anything, and must not use up a colour
         return name, theme.text_secondary if colour is None else theme.member_colour(colour)
 
     def _subject(self, row: Row) -> str:
