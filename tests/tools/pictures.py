@@ -75,7 +75,7 @@ async def election(_folder: Path) -> FakeCluster:
 async def tutorial(folder: Path, *, stops_leader: bool = False) -> FakeCluster:
     """The demo with its journal and its history: a leader that was stopped, and a latency spike."""
     made = FakeDemoCluster(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
-    await made.run(30)
+    await made.run(125 if stops_leader else 155)  # in all, just under five minutes, which fills the graphs
     first = made.leader
     for fault, seconds in ((Stop(first), 25), (Start(first), 45), (Slow(200, first), 20), (Slow(0, first), 50)):
         await made.fault(fault)
