@@ -48,7 +48,9 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: FakeGoClust
     assert "It follows" not in page.text.plain_text  # a Go gateway does not report that
     assert row(page, "Role") == ["Follower", "Leader"]
     assert row(page, "Term") == ["42", "42"]
-    assert row(page, "Entries behind") == ["1", "—"]
+    follower_index, leader_index = row(page, "Commit index")
+    assert follower_index >= leader_index
+    assert row(page, "Entries behind") == ["0", "—"]
     assert row(page, "Uptime")[0].startswith("1 d")
     assert row(page, "Round trip, p50")[0].endswith("µs")
 

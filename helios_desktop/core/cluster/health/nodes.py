@@ -104,7 +104,9 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
         own_lag = None if index is None else max(0, leader_status.commit_index - index)
         is_recent = leader_status.at_ns - own_status.at_ns <= SAME_PERIOD_NS
         # Having reached the index is proof, whereas the Go server's match index starts over after a snapshot.
-        if own_lag == 0 or (own_lag and is_recent and node not in leader_status.match_indices):
+        has_caught_up = own_lag == 0 and (is_recent or own_status.term == leader_status.term)
+        is_only_evidence = own_lag is not None and is_recent and node not in leader_status.match_indices
+        if has_caught_up or is_only_evidence:
             return own_lag, max(own_status.at_ns, leader_status.at_ns)
 
     if node in leader_status.match_indices:
