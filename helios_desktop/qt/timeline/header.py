@@ -316,7 +316,7 @@ class TimelineHeader(QWidget):
             button.setAccessibleName(button.text())
 
         self.search.setPlaceholderText("Type to filter…")
-        show_tip(self.search, 'Examples: election, "disk full", -snapshot, node:node1, since:10:30')
+        show_tip(self.search, 'Examples: election, "disk full", -snapshot, node:node1, since:30m')
         self.search.setAccessibleName("Filter the timeline")
         self._completer.setCaseSensitivity(Qt.CaseSensitivity.CaseInsensitive)
         self.search.setCompleter(self._completer)

@@ -85,7 +85,7 @@ class TimelinePanel(QWidget):
             ),
             Action(
                 id="timeline.enlarge",
-                title="&Enlarge the timeline",
+                title="E&nlarge the timeline",
                 run=self._toggle_enlarged,
                 place=MenuSection.WINDOW,
                 keys="Ctrl+T",
