@@ -452,4 +452,4 @@ async def test_rise_in_latency_has_a_band_with_words_but_no_bar(window: MainWind
     picture = charts.grab().toImage()
     assert picture.pixel(inside) != picture.pixel(outside)
     assert "rose to 90" in tip(charts, inside)
-    assert tip(charts, place(charts, live.now_s - 7, charts.lanes_px - 5)) == ""
+    assert tip(charts, place(charts, live.now_s - 7, 8)).startswith("node1: leader")
