@@ -573,7 +573,7 @@ def _metric_graph(kind: SeriesKind, name: str, sent_help: str, *, is_distributio
         caption=caption,
         topic=Topic.CUSTOM_METRICS,
         placeholder=lambda _state: (
-            "No data yet: a counter is shown as its increase, which needs 5 s of values."
+            "No data yet: a counter is shown as its increase, which takes a few seconds of values."
             if kind == "counter"
             else "No data: no value was recorded in this period."
         ),
