@@ -16,6 +16,7 @@ import pytest
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_desktop.service import cli
+from tests.e2e import without_qt
 from tests.e2e.conftest import own_gateway
 from tests.support.command_line import parse, run
 from tests.support.etcd.real_logs import real_lines
@@ -77,7 +78,7 @@ async def test_helios_desktop_commands_in_the_docs_work(
         SavedClusters().save(saved_cluster)
         for arguments in shown("helios-desktop"):
             command = parse(arguments).command.name
-            if command == "helios-desktop":
+            if command in ("helios-desktop", "doctor"):  # both run Qt's loop, which cannot start inside this one
                 continue
             for seconds in ("1", "8", "64"):  # a busy machine needs longer to connect
                 code = await run(quick(arguments, seconds), {"HELIOS_PASSWORD": gateway.password})
@@ -86,7 +87,15 @@ async def test_helios_desktop_commands_in_the_docs_work(
             assert code == 0, f"{arguments}: {capsys.readouterr().err}"
             ran.add(command)
     assert {"events.csv", "night.helios", "night.html"} <= names(tmp_path)
-    assert ran >= {"tail", "export", "check", "record", "report", "doctor"}
+    assert ran >= {"tail", "export", "check", "record", "report"}
+
+
+def test_doctor_commands_in_the_docs_work(tmp_path: Path) -> None:
+    commands = [arguments for arguments in shown("helios-desktop") if "doctor" in arguments]
+    assert commands
+    for arguments in commands:
+        code, out, _err = without_qt.run(["-m", "helios_desktop", *arguments], {}, tmp_path)
+        assert code == 0, out
 
 
 def names(folder: Path) -> set[str]:
