@@ -1,6 +1,7 @@
 """A change of the connection reaches the server, the window and the keyring at once, and survives a restart."""
 
 import dataclasses
+import socket
 import ssl
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack
@@ -19,6 +20,7 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
@@ -53,7 +55,24 @@ class Site:
 
 
 @pytest.fixture
-async def site(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Site]:
+def accepted_sockets(monkeypatch: pytest.MonkeyPatch) -> list[socket.socket]:
+    """Give the servers' ends of all connections. aiohttp does not know those that are still in their TLS handshake."""
+    connections = []
+    original_accept = socket.socket.accept
+
+    def accept_and_remember(listener: socket.socket) -> tuple[socket.socket, object]:
+        connection, address = original_accept(listener)
+        connections.append(connection)
+        return connection, address
+
+    monkeypatch.setattr(socket.socket, "accept", accept_and_remember)
+    return connections
+
+
+@pytest.fixture
+async def site(
+    program: Program, accepted_sockets: list[socket.socket], monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Site]:
     authority = trustme.CA()
     client = authority.issue_cert("client")
     tls = server_tls(authority)
@@ -74,6 +93,10 @@ async def site(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Site]:
             cert_file=pem_file(client.private_key_and_cert_chain_pem),
         )
         yield Site(server, cluster)
+
+        # A handshake that is under way when the server stops would leave its socket open.
+        await program.fleet.end()
+        await until(lambda: all(connection.fileno() == -1 for connection in accepted_sockets))
 
 
 def leave_open(cluster: SavedCluster, last: SessionFile) -> None:
