@@ -218,6 +218,14 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.commit_index if self.revision is None else self.revision
 
     @property
+    def has_log_restarted(self) -> bool:
+        """Whether the log ends before the commit index, as it does after a snapshot of the Go server.
+
+        `log_end` and `match_indices` then count from 1 again, and cannot be compared with `commit_index`.
+        """
+        return self.log_end is not None and self.commit_index is not None and self.log_end < self.commit_index
+
+    @property
     def uncommitted(self) -> int:
         """How many entries of its log are not committed yet; 0 if that is unknown."""
         return 0 if self.commit_index is None else max(0, (self.log_end or 0) - self.commit_index)

@@ -1,12 +1,13 @@
 """The figures of each member, from its own reports and those of the leader."""
 
+from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.report import Role
 from helios_protocol.endpoints import RestCall
 from tests.core.cluster.reporting import viewed
-from tests.support.fold_driver import NS, STOPPED, FoldDriver, latency, peer, three_live, types
+from tests.support.fold_driver import NS, STOPPED, FoldDriver, latency, peer, played, three_live, types
 
 
 def lead(driver: FoldDriver, **of_node3: Any) -> None:
@@ -66,6 +67,13 @@ def test_node_with_the_commit_index_of_the_leader_has_no_lag() -> None:
     driver.wait(2)
     lead(driver, match_index=7)
     assert viewed(driver).nodes["node3"].lag == 0
+
+
+def test_match_index_of_a_restarted_log_is_no_lag(captures: Path) -> None:
+    state = viewed(played(captures / "snapshot.jsonl", 20))
+    (leader,) = state.observers.values()
+    assert set(leader.report.statuses[-1].match_indices.values()) == {20}
+    assert not any(node.lag for node in state.nodes.values())
 
 
 def test_lag_is_kept_until_the_next_report() -> None:

@@ -99,18 +99,19 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
     if leader_status is None or leader_status.commit_index is None:
         return None, None
 
+    match_index = None if leader_status.has_log_restarted else leader_status.match_indices.get(node)
     if own_status is not None:
         index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
         own_lag = None if index is None else max(0, leader_status.commit_index - index)
         is_recent = leader_status.at_ns - own_status.at_ns <= SAME_PERIOD_NS
-        # Having reached the index is proof, whereas the Go server's match index starts over after a snapshot.
+        # Having reached the index is proof, whereas a match index starts over with each leader.
         has_caught_up = own_lag == 0 and (is_recent or own_status.term == leader_status.term)
-        is_only_evidence = own_lag is not None and is_recent and node not in leader_status.match_indices
+        is_only_evidence = own_lag is not None and is_recent and match_index is None
         if has_caught_up or is_only_evidence:
             return own_lag, max(own_status.at_ns, leader_status.at_ns)
 
-    if node in leader_status.match_indices:
-        return max(0, leader_status.commit_index - leader_status.match_indices[node]), leader_status.at_ns
+    if match_index is not None:
+        return max(0, leader_status.commit_index - match_index), leader_status.at_ns
     return None, None
 
 

@@ -296,7 +296,7 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
     commit_index = unchanged[0].commit_index
     # After a snapshot, the log of a Go gateway's node begins at 1 again. It commits nothing until the log has caught up
     # with the old commit index (wire.md §9).
-    if unchanged[0].log_end is not None and unchanged[0].log_end < commit_index:
+    if unchanged[0].has_log_restarted:
         return True
 
     if measured_twice(evidence, node, "pending"):

@@ -28,7 +28,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             yield replace(regression, nodes=(), text=text, detail="", is_probable=True)
     elif facts.writes.writes is Writes.STOPPED and status.log_end is not None and status.commit_index is not None:
         goes_on = earlier is not None and earlier.value == status.commit_index
-        if status.log_end < status.commit_index or goes_on:
+        if status.has_log_restarted or goes_on:
             index = count_text(status.commit_index)
             yield Finding(
                 text=f"The log of {leader} began at 1 again. Commits resume when it passes {index}.",
