@@ -156,7 +156,7 @@ class PlaybackController:
     def _bookmark(self) -> None:
         if (row := self._view.viewpoint.row) is not None and self._view.viewpoint.page == "inspector":
             self.notes_controller.bookmark(row.event, (row.at_ns, None))
-        elif (description := self._view.description) is not None:
+        elif (description := self._view.description) is not None and not self._view.is_present:
             self.notes_controller.bookmark(None, description.span_ns)
         elif self._selected_range is None and (at_ns := self._view.navigator.selected_ns) is not None:
             self.notes_controller.bookmark(None, (at_ns, None))

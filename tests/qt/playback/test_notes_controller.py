@@ -14,6 +14,7 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 from tests.support.files import notes_in
+from tests.support.fold_driver import STOPPED
 from tests.support.qt.graphs import drawn
 from tests.support.qt.steps import click_event
 from tests.support.qt.user import click, click_row, opened, press
@@ -47,6 +48,22 @@ async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, fak
     assert note.until_ns is None
     assert note.event is None
     assert note.text == ""
+
+
+async def test_b_bookmarks_the_present_while_an_open_incident_is_explained(
+    window: MainWindow, fake: FakeCluster
+) -> None:
+    for _period in range(4):
+        fake.wait(5)
+        fake.frame("node1", "error", STOPPED)
+        fake.tick()
+    window.view.navigator.open_incident(fake.monitor.state.open_incidents[0])
+    await until(lambda: window.view.description is not None)
+
+    await noted(window, "Paged.")
+    await until(lambda: len(notes_in(journal_of(fake))) == 1)
+    (note,) = notes_in(journal_of(fake))
+    assert (note.at_ns, note.until_ns) == (fake.now_ns, None)
 
 
 async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fake: FakeCluster) -> None:
