@@ -415,7 +415,7 @@ class GraphRow:
         if unseen_s and value > 0:
             return GraphReading(detail=f"{age_text(round(unseen_s * NS))} without data")  # it may have been lower then
         if definition.is_stepped:
-            detail = "" if usual is None or value == usual else f"from {definition.value_text(usual)}"
+            detail = "" if usual is None or value == usual else f"previously {definition.value_text(usual)}"
             return GraphReading(definition.value_text(value), detail, name)
         return GraphReading(
             value=definition.value_text(value),

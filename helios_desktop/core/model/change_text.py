@@ -1,5 +1,6 @@
 """Changes as the timeline words them."""
 
+import re
 from typing import Final
 
 from helios_desktop.core.model.event import (
@@ -37,6 +38,8 @@ _ADDED_WORDS: Final = {
 Only the types that the timeline looks up in that index are listed.
 """
 _PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster", "promoted": "to a voter"}
+_LEADING_ADDRESS: Final = re.compile(r"^\S+:\d+: ")
+"""A network error begins with the host and port, but its row has already named the server."""
 
 
 def was_leader_already(event: Event) -> bool:
@@ -83,6 +86,7 @@ def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
             why = f"({cause.value.replace('_', ' ')})" if cause.value else ""
             return f"Helios Desktop lost its connection to {subject}", why
         case "connection_failed", ConnectionEvent(reason=reason):
+            reason = _LEADING_ADDRESS.sub("", reason)
             return f"Helios Desktop could not connect to {subject}.", as_sentence(reason) if reason else ""
         case "gap", Gap(cause="disconnected", until_ns=int(until_ns), since_ns=since_ns):
             return f"Helios Desktop reconnected to {subject}", f"after {duration_text(until_ns - since_ns)}"

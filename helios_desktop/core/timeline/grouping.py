@@ -173,12 +173,11 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     if pauses := [inner.outage for inner in rows if inner.outage]:
         paused = max(pauses, key=attrgetter("weight")).sentence
         return replace(row, rest=f"{row.rest}. {paused}" if row.rest else paused)
-    if main.is_election:
-        return replace(row, rest=f"{row.rest} (and {count_text(len(rows) - 1, 'other change')} of role)".lstrip())
     if row.kind is RowKind.ELECTIONS:
         # Without a winner, the last change says how things stand.
-        more = f"the last of {count_text(len(rows))} changes of role {until}"
-        return replace(row, subject=rows[-1].subject, rest=f"{rows[-1].rest} ({more})".lstrip())
+        decisive = main if main.is_election else rows[-1]
+        others = count_text(len(rows) - 1, "other change")
+        return replace(row, subject=decisive.subject, rest=f"{decisive.rest} (and {others} of role)".lstrip())
 
     is_cut = first.at_ns < whole_from_ns and not (row.kind is RowKind.ERRORS or row.is_unread)
     times = ("at least " if is_cut else "") + count_text(sum(inner.count for inner in rows), "time")

@@ -109,7 +109,7 @@ def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: 
     if incident.new_leader or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         return Statement("No interruption was seen.", "A short pause during the election could have been missed.")
     if not incident.is_begin_seen:
-        return Statement("Unknown before it was first seen.", "Writes continued after that.")
+        return Statement("No interruption was seen.", "The beginning of the incident was not observed.")
     return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
 
 

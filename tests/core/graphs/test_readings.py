@@ -110,7 +110,7 @@ def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | Non
         (LOW, data("5 5 2 2", focus_s=(110, 115)), "2 lowest, usually 5 [node1]"),
         (LOW, data("5 5 2 2", focus_s=(110, 150)), "35 s without data []"),
         (LOW, data("5 5 2 0", focus_s=(110, 150)), "0 lowest, usually 5 [node1]"),
-        (STEPS, data(SPIKE, focus_s=(120, 130)), "9, from 1 [node1]"),
+        (STEPS, data(SPIKE, focus_s=(120, 130)), "9, previously 1 [node1]"),
         (STEPS, data(FLAT, focus_s=(120, 130)), "4 [node1]"),
     ],
 )

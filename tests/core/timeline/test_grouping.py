@@ -101,7 +101,7 @@ def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> 
     assert texts(RowKind.OTHER, has_older=True) == ["a (at least 3 times until 00:02:30)"]
     assert texts(RowKind.ERRORS, has_older=True) == ["a (3 times until 00:02:30)"]
     assert texts(RowKind.OTHER, NS) == ["a", "a", "a"]
-    assert texts(RowKind.ELECTIONS) == ["a", "a (the last of 2 changes of role until 00:01:50)"]
+    assert texts(RowKind.ELECTIONS) == ["a", "a (and 1 other change of role)"]
     assert group_repeats([], UTC, has_older=True) == []
 
 
