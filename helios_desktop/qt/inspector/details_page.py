@@ -378,6 +378,11 @@ def paragraph(emphasis: str, text: str = "") -> str:
     return f"<p>{_emphasized(emphasis, text)}</p>"
 
 
+def caption(text: str) -> str:
+    """Return a faint HTML paragraph that names the source of what is above it; "" without a text."""
+    return f'<p class="faint">{html.escape(text)}</p>' if text else ""
+
+
 def link_line(text: str, link: str, theme: Theme) -> str:
     """Return an HTML paragraph with `text`, in the theme's accent colour, that leads to `link`. Both are escaped."""
     return f'<p><a style="color:{theme.accent.name()}" href="{html.escape(link)}">{html.escape(text)} ›</a></p>'
@@ -418,7 +423,7 @@ def cited(emphasis: str, text: str = "", source: str = "", link: str = "", quote
         link: The target of the link, which is the only argument that is not escaped; "" for none.
         quote: A verbatim line from the source; "" for none.
     """
-    below = f'<p class="quote">{html.escape(quote)}</p><p class="faint">{html.escape(source)}</p>' if quote else ""
+    below = f'<p class="quote">{html.escape(quote)}</p>{caption(source)}' if quote else ""
     below += f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
     return f'<p class="item">{_emphasized(emphasis, text)}</p>{below}' if emphasis or text else ""
 
@@ -464,7 +469,7 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]], old: Sequence[int]
         rows: Each has a name, and then one value per title.
         old: The value columns to dim, counted from 1.
     """
-    widths = ('width="35%"', *[""] * (len(head) - 1))
+    widths = ['width="35%"'] * (len(head) - 1) + [""]  # the last column takes the rest
     cells = "".join(f'<td {px} class="faint">{html.escape(text)}</td>' for px, text in zip(widths, head, strict=True))
     body = [f'<tr><td width="31%"></td>{cells}</tr>']
     for name, *values in rows:

@@ -6,11 +6,11 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from helios_desktop.core.cluster.health.replication import find_link
-from helios_desktop.core.cluster.incidents.advice import node_steps
+from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
 from helios_desktop.core.cluster.ingest.present_values import present_metrics
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.rules.adviser import adviser_of
+from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import one_line
@@ -27,7 +27,7 @@ from helios_desktop.core.model.formatting import (
     signed_text,
     size_text,
 )
-from helios_desktop.core.model.health import MemberHealth
+from helios_desktop.core.model.health import Health, MemberHealth
 from helios_desktop.core.model.message_summaries import stats_summary
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberReport, Role
@@ -40,6 +40,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
+    caption,
     lines,
     paragraph,
     section,
@@ -47,13 +48,13 @@ from helios_desktop.qt.inspector.details_page import (
     steps,
     table,
 )
+from helios_desktop.qt.inspector.node_reports import quotes_about, reported_role
 from helios_desktop.qt.status.card_text import TURNED_OFF, uptime_value
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
-from helios_protocol.names import name_order
 from helios_protocol.timestamps import NS, format_timestamp
 from helios_protocol.topics import Topic
 from helios_system.tasks import LatestTask, Tasks
@@ -63,6 +64,12 @@ _TEST_S: Final = 1.0
 """After the first status, the test waits this long for different types of messages."""
 _MAX_METRICS: Final = 128
 """A longer text takes too long to lay out each second."""
+_SOURCES: Final = {
+    "Writes waiting": "Writes waiting are the leader's uncommitted entries.",
+    "Entries behind": "Helios Desktop computes the entries behind.",
+    "Round trip, p50": "The leader measures the round trips.",
+}
+"""Explains the rows of the comparison that a node has not sent itself."""
 
 
 class NodeDetails(DetailsPage):
@@ -103,17 +110,15 @@ class NodeDetails(DetailsPage):
         if node is None or view.missing:
             return paragraph("", view.missing or f"{self.title} is not in the cluster at this time.")
 
-        advice = node_steps(node.id, state, self.clock_text) if view.is_present else []
         # Commands, addresses and raw messages keep the full names.
         shorten = view.names.shorten
-        advice = [step._replace(what=shorten(step.what), why=shorten(step.why)) for step in advice]
         names_px = max(measure_text(view.names.of(name)) for name in state.nodes) + 16
         reports = lines(list(self._reports(node)), max(80, round(names_px)))
         connection = self._connection(node) if state.has_connections else ""
         return "".join(
             (
                 shorten(self._summary(node)),
-                section("What to do", steps(advice)),
+                section("What to do", steps(self._advice(node), shorten)),
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
                 shorten(section(f"Reports about {node.id}", reports)),
                 shorten(self._comparison(node)),
@@ -126,21 +131,46 @@ class NodeDetails(DetailsPage):
             )
         )
 
-    def _summary(self, node: NodeState) -> str:
-        """Return the node's state in a sentence, followed by the findings that add to it."""
-        view = self._view
-        member = view.health.members.get(node.id) or MemberHealth(node.id)
-        sentence = view.state.role_word(member) if member.reason is None else member.reason.text
-        if member.is_lost and member.label and member.label != member.lost_text:
-            sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
-        last_ns = member.took_part_ns
-        last_seen = "" if last_ns is None else f"It last took part {age_text(view.now_ns - last_ns)} ago."
+    # The monitor's conclusions
 
-        html = paragraph(sentence, last_seen)
-        for finding in view.health.findings:
-            if node.id in finding.nodes and finding.text not in sentence:
-                html += paragraph("", finding.text.removeprefix(sentence).strip())
-        return html
+    def _summary(self, node: NodeState) -> str:
+        """Return what the monitor concludes about the node, beginning with what is wrong."""
+        view = self._view
+        health = view.health
+        member = health.members.get(node.id) or MemberHealth(node.id)
+        state_text = f"{view.state.role_word(member)}." if member.reason is None else member.reason.text
+        findings = [finding for finding in health.findings if node.id in finding.nodes]
+        problems = [finding.text for finding in findings if finding.level is not Health.HEALTHY]
+        notes = [finding.text for finding in findings if finding.level is Health.HEALTHY]
+
+        if member.is_lost:
+            main_text = state_text
+        elif problems:
+            main_text = problems[0]
+        elif health.level is Health.CRITICAL:
+            main_text = f"{health.headline}."
+        else:
+            main_text = state_text
+
+        details = []
+        if member.is_lost and member.label and member.label != member.lost_text:
+            details.append(f"Cause: {member.label[:1].lower()}{member.label[1:]}.")
+        # A node that only the monitor has lost may still take part.
+        if member.took_part_ns is not None and not member.silence:
+            details.append(f"It last took part {age_text(view.now_ns - member.took_part_ns)} ago.")
+        texts = dict.fromkeys((*problems, state_text, *notes))
+        details += [text.removeprefix(main_text).strip() for text in texts if text not in main_text]
+        return paragraph(main_text, " ".join(details)) + caption("Inferred by Helios Desktop.")
+
+    def _advice(self, node: NodeState) -> list[Step]:
+        """Return the node's own advice, or else that of a critical cluster, which concerns each node."""
+        view = self._view
+        if not view.is_present:
+            return []
+        advice = node_steps(node.id, view.state, self.clock_text)
+        if not advice and view.health.level is Health.CRITICAL:
+            return cluster_steps(view.state, self.clock_text)
+        return advice
 
     # Reports
 
@@ -150,24 +180,10 @@ class NodeDetails(DetailsPage):
         return MemberReport() if observer is None else observer.report
 
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
-        """Yield what each node reports about this one."""
+        """Yield what each node has sent about this one."""
         view = self._view
-        state = view.state
-        now_ns = view.now_ns
-        gateways = observers_by_node(state.observers.values(), connected_only=True)
-        for name in sorted(gateways, key=lambda name: (name != node.id, name_order(name))):
-            gateway = gateways[name]
-            if name == node.id:
-                at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
-                yield DetailLine(name, *_own_report(gateway), at)
-            elif not state.reports_replication:
-                continue  # what a peer has logged is in the incidents
-            elif name == state.health.leader and (link := find_link(state, node.id)):
-                yield DetailLine(name, link.verdict, link.details, short_time(link.reported_ns, now_ns, view.times))
-            elif gateway.report.status is not None and gateway.report.status.value.leader == node.id:
-                yield DetailLine(name, "Leader.", f"{name} follows it.")
-            else:
-                yield DetailLine(name, "", "Nothing: only a leader reports on other nodes.")
+        for quote in quotes_about(node.id, view.state, self.clock_text):
+            yield DetailLine(quote.sender, "", quote.text, short_time(quote.at_ns, view.now_ns, view.times))
 
     def _connection(self, node: NodeState) -> str:
         """Return the state and the quality of this program's connection to the node's gateway."""
@@ -224,7 +240,7 @@ class NodeDetails(DetailsPage):
         rows.append((self._view.wording.address, node.address.removesuffix(":")))
         if lists_servers:
             rows.append(("Member ID", node.member_id))
-        return lines([DetailLine(name, address or UNKNOWN) for name, address in rows], 120)
+        return lines([DetailLine(name, address) for name, address in rows if address], 120)
 
     def _copy_addresses(self) -> None:
         gateway = self._address()
@@ -261,28 +277,33 @@ class NodeDetails(DetailsPage):
             if set(texts) != {UNKNOWN}:  # no server reports all of these values
                 rows.append((name, *texts))
 
+        if all(own_text == UNKNOWN for _name, own_text, *_leader in rows):
+            return ""
+
         stale_columns = [column for column, node in enumerate(nodes, 1) if node.is_stale]
         heads = [node.id + self._stale_age(node) for node in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
-        return section(title, table(heads, rows, stale_columns))
+        if state.reports_replication:
+            sources = " ".join(_SOURCES[name] for name, *_texts in rows if name in _SOURCES)
+        else:
+            sources = "Inferred from the logs."
+        return section(title, table(heads, rows, stale_columns), caption(sources))
 
     def _stale_age(self, node: NodeState) -> str:
         if node.reported_ns is None or not node.is_stale:
             return ""
-        return f"  {age_text(self._view.now_ns - node.reported_ns)} ago"
+        return f", {age_text(self._view.now_ns - node.reported_ns)} ago"
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
-        members = self._view.health.members
-        role_word = self._view.state.role_word
-
         def unless_off(topic: Topic, text: Callable[[NodeState], str]) -> Callable[[NodeState], str]:
             return text if off_since_ns(self._view.state, topic) is None else lambda _node: TURNED_OFF
 
         return (
-            ("Role", lambda node: role_word(members[node.id]) if node.id in members else UNKNOWN),
+            ("Role", self._role),
             ("Term", lambda node: amount_text(node.term)),
             ("Commit index", lambda node: count_text(node.commit_index)),
             ("Last applied", lambda node: count_text(node.last_applied)),
+            ("Writes waiting", lambda node: _waiting_writes(self._report(node))),
             ("Entries behind", lambda node: amount_text(node.lag)),
             ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
             ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),
@@ -292,6 +313,10 @@ class NodeDetails(DetailsPage):
             ("Snapshot at", unless_off(Topic.SNAPSHOT, self._snapshot)),
             *self._storage_values(),
         )
+
+    def _role(self, node: NodeState) -> str:
+        observer = observers_by_node(self._view.state.observers.values()).get(node.id)
+        return UNKNOWN if observer is None else reported_role(observer) or UNKNOWN
 
     def _uptime(self, node: NodeState) -> str:
         return uptime_value(node, self._view.state, self._view.now_ns, is_old=node.is_stale).text
@@ -372,21 +397,14 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
         yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None detected")
 
 
-def _own_report(gateway: ObserverState) -> tuple[str, str]:
-    """Return what a node reports about itself."""
-    report = gateway.report
-    if report.stopped is not None:
-        return "Its gateway reports that it is down.", ""
-    if report.role is None:
-        return "No status yet.", ""
-
-    role = report.other_role or gateway.capabilities.role_text(report.role.value).capitalize()
-    emphasis = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
-    if report.role.value is Role.LEADER or report.status is None:
-        return emphasis, ""
-    if leader := report.status.value.leader:
-        return emphasis, f"It follows {leader}."
-    return emphasis, "It does not know of a leader." if report.status.value.has_leader is False else ""
+def _waiting_writes(report: MemberReport) -> str:
+    """Return how many entries of a leader's log are not committed yet."""
+    status = None if report.status is None else report.status.value
+    if status is None or status.role is not Role.LEADER:
+        return UNKNOWN
+    if status.log_end is None or status.commit_index is None or status.has_log_restarted:
+        return UNKNOWN
+    return count_text(status.uncommitted)
 
 
 def _total_uptime(report: MemberReport) -> str:

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.cluster.health.replication import find_link
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.journal.events import event_columns
@@ -51,8 +50,6 @@ def test_any_number_in_a_frame_is_accepted(number: int, captures: Path) -> None:
                 for event in seen.events:
                     assert summary(event)
                     event_columns(1, 1, event)
-                for node in picture.state.nodes:
-                    find_link(picture.state, node)
             picture.apply(tick(9 * NS))
             assess(picture.state, 9 * NS)
             assert restore(store(picture.state)) == picture.state

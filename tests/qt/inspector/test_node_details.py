@@ -8,7 +8,7 @@ from PySide6.QtGui import QGuiApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.observation import Cause, Kind, Observation
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector import node_details
@@ -39,13 +39,70 @@ def row(page: NodeDetails, name: str, count: int = 2) -> list[str]:
     return cells[place + 1 : place + 1 + count]
 
 
+def reports(page: NodeDetails) -> list[str]:
+    """Return the sender, the text and the time of each report about a follower, in one list."""
+    text = page.text.plain_text.partition(f"Reports about {page.title}")[2]
+    return text.partition("Compared with the leader")[0].strip().splitlines()
+
+
+def test_leader_that_reports_on_no_peer_is_not_quoted(qtbot: QtBot, fake: FakeCluster) -> None:
+    for node in ("node1", "node2", "node3"):
+        fake.phase(node, Phase.LIVE)
+        fake.status(node, leader="node1", term=4)
+    fake.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    for period in range(4):
+        fake.wait(5)
+        for node in ("node1", "node2"):
+            fake.status(node, leader="node1", term=4, commit=5_000 + period)
+        fake.tick()
+
+    page = page_of(qtbot, fake, "node3")
+    summary, source, heading, *_rest = page.text.plain_text.splitlines()
+    assert summary.startswith("node3 is not responding.")
+    assert "took part" not in summary
+    assert (source, heading) == ("Inferred by Helios Desktop.", "What to do")
+    assert reports(page)[:-1] == ["node3", "Follower, term 4. Its leader is node1."]
+
+
+def test_sections_without_data_are_absent(qtbot: QtBot, fake: FakeCluster) -> None:
+    fake.phase("node1", Phase.LIVE)
+    fake.status("node1", leader="node1")
+    text = page_of(qtbot, fake, "node3").text.plain_text
+    assert "Reports about" not in text
+    assert "Compared with" not in text
+    assert "Addresses" not in text
+
+
+@pytest.mark.parametrize(("log_end", "waiting"), [(113, "13"), (100, "0"), (7, None), (None, None)])
+def test_leader_shows_waiting_writes_unless_its_log_has_restarted(
+    qtbot: QtBot, fake: FakeCluster, log_end: int | None, waiting: str | None
+) -> None:
+    status = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 100, "indices": {"last_log": log_end}}
+    fake.phase("node1", Phase.LIVE)
+    fake.frame("node1", "status", status)
+    page = page_of(qtbot, fake, "node1")
+    assert row(page, "Commit index", 1) == ["100"]
+    if waiting is None:
+        assert "Writes waiting" not in page.text.plain_text
+    else:
+        assert row(page, "Writes waiting", 1) == [waiting]
+
+
+def test_leader_without_followers_has_the_advice_for_the_cluster(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+    cluster.down = frozenset({"node-1", "node-2"})
+    for node in cluster.down:
+        cluster.lose(node, Cause.REFUSED)
+    cluster.run(17)
+    assert "Start node-1 and node-2." in page_of(qtbot, cluster.fake, "node-3").text.plain_text
+
+
 def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     page = page_of(qtbot, cluster.fake, "node-1")
     assert page.title == "node-1"
     assert page.text.plain_text.startswith("node-1 responds to node-3.")
     assert row(page, "Compared with the leader", 3)[1:] == ["node-1", "node-3"]
     assert "Follower, term 42." in page.text.plain_text
-    assert "It follows" not in page.text.plain_text  # a Go gateway does not report that
+    assert "Its leader" not in page.text.plain_text  # a Go gateway does not report that
     assert row(page, "Role") == ["Follower", "Leader"]
     assert row(page, "Term") == ["42", "42"]
     follower_index, leader_index = row(page, "Commit index")
@@ -63,9 +120,9 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     text = page.text.plain_text
     assert text.startswith("node-2 does not respond to node-3. Cause: probably down.")
     assert "Start node-2." in text
-    assert "No response." in text
+    assert reports(page)[::3] == ["node-2", "node-3"]  # the other follower sends nothing about it
+    assert "Last contact at" in reports(page)[4]
     assert "Round trip" not in text.partition("Connection from this machine")[2]
-    assert "Nothing: only a leader reports on other nodes." in text
     assert any("ago" in head for head in row(page, "Compared with the leader", 3))
 
 
@@ -147,7 +204,7 @@ def test_names_from_a_server_are_never_markup(qtbot: QtBot, fake: FakeCluster) -
     fake.frame("node1", "peer_change", {"event_type": "added", "peer_id": name, "peer_address": "localhost:8004"})
     page = page_of(qtbot, fake, name)
     assert page.title == name
-    assert f"Reports about {name}" in page.text.plain_text
+    assert page.text.plain_text.startswith(name)
 
 
 def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> None:

@@ -147,7 +147,7 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
 
 def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
-    """Return the advice for a member's faults in the open incidents, or else for a high lag; empty without either.
+    """Return the advice for a member's lasting faults, or else for a high lag; empty without either.
 
     Args:
         node: The member's id.
@@ -156,7 +156,7 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
     """
     advice: list[Step] = []
     for incident in state.open_incidents:
-        faults = [fault for fault in incident.faults if fault.node == node]
+        faults = [fault for fault in incident.faults if fault.node == node and fault.until_ns is None]
         if faults:
             worst_fault = max(faults, key=lambda fault: fault.weight)
             nodes = _affected_nodes(incident, worst_fault)

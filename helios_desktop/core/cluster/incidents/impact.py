@@ -107,7 +107,7 @@ def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
         clue = Clue(kind=ELECTED_CLUE, node=span.leader, at_ns=span.elected_ns or span.since_ns)
         observer = facts.evidence.valid_observers.get(span.leader)
         if observer and observer.report.role and observer.report.has_role(Role.LEADER):
-            term = "" if span.term is None else f" in term {span.term}"
+            term = "" if observer.report.term is None else f" in term {observer.report.term.value}"
             text = f"{span.leader} reports that it leads{term}."
             clue = replace(clue, text=text, message=observer.report.role.observation)
         yield clue
