@@ -4,7 +4,7 @@ from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from helios_desktop.core.alerts.alert import Trouble
-from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, runs
+from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, is_pattern, runs
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
 from helios_desktop.core.model.event_types import Severity
@@ -18,6 +18,7 @@ _FAILING_FOR_S: Final = 15
 _MAX_REPEATS: Final = 2
 """Within an incident, the same trouble is announced at most this often, unless it is critical."""
 _SLOW: Final = "slow"
+_LOST: Final = "lost"
 _NETWORK: Final = "network"
 PAST_OUTAGE: Final = "past outage"
 
@@ -125,17 +126,22 @@ def _troubles(incident: Incident) -> dict[str, list[FindingSpan]]:
     for span in incident.spans:
         if span.severity > Severity.NOTICE and span.cause in RULES:
             troubles.setdefault(_trouble_name(span), []).append(span)
+
+    # The notification about a pattern stands for all further losses of its member.
+    for span in incident.spans:
+        if span.is_lasting and is_pattern(span):
+            troubles.pop(f"{_LOST} {span.node}", None)
     return troubles
 
 
 def _trouble_name(span: FindingSpan) -> str:
     rule = RULES[span.cause]
-    if rule.is_permanent or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
+    if rule.is_permanent or rule.is_pattern or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
         return rule.name
     if "stopped" in rule.explains:  # a member that cannot run is worse news than a member that is down
         return f"{rule.name} {span.node}"
     if span.is_lost:
-        return f"lost {span.node}"
+        return f"{_LOST} {span.node}"
     if rule.is_slowness:
         return _SLOW
     if rule.scope is Scope.EFFECT:

@@ -31,7 +31,7 @@ from helios_desktop.core.cluster.ingest.subscriptions import health_without_stat
 from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.rules.catalog import RULES, rules_for
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.cluster.rules.rule import Rule, Scope
 from helios_desktop.core.cluster.state import (
     MAX_SPANS,
     STALE_AFTER_NS,
@@ -390,18 +390,19 @@ def _apply_rules(facts: Facts) -> list[Finding]:
         for finding in rule.find(facts, explained_nodes):
             findings.append(finding)
             if rule.scope is Scope.CAUSE and not rule.is_permanent and finding.level is not Health.HEALTHY:
-                # Planned work only explains why a member is down.
-                explained_nodes.update(node for node in finding.nodes if not rule.is_planned or _is_lost(facts, node))
+                explained_nodes.update(node for node in finding.nodes if _explains(rule, facts, node))
     return findings
+
+
+def _explains(rule: Rule, facts: Facts, node: str) -> bool:
+    """Planned work only explains why a member is down. A pattern never does, because each loss is to be recorded."""
+    is_lost = node in facts.members and facts.members[node].is_lost
+    return not rule.is_pattern if is_lost else not rule.is_planned
 
 
 def _merged(findings: Sequence[Finding]) -> list[Finding]:
     by_rule = groupby(findings, lambda finding: finding.cause)
     return [finding for cause, alike in by_rule for finding in RULES[cause].merge(alike)]
-
-
-def _is_lost(facts: Facts, node: str) -> bool:
-    return node in facts.members and facts.members[node].is_lost
 
 
 def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:

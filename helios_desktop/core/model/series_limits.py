@@ -16,8 +16,6 @@ CRASH_LOOP_RESTARTS: Final = 3
 
 We chose it because maintenance needs fewer.
 """
-IN_TURN_RESTARTS: Final = 2
-"""This many are enough if another member has as many, at other times. A rolling restart has one per member."""
 FLAPPING_NS: Final = 60 * NS
 FLAPPING_ELECTIONS: Final = 3
 EXPIRES_DAYS: Final = 30

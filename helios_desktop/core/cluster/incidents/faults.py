@@ -7,9 +7,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.incidents.spans import NOTICED_NS
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
-from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, FindingSpan
+from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, FindingSpan, Incident
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
@@ -117,6 +118,24 @@ def find_faults(spans: Sequence[FindingSpan], *, is_exact: bool = False) -> tupl
     return tuple(sorted(faults, key=lambda fault: (fault.since_ns, fault.node)))
 
 
+def with_observed_faults(incident: Incident) -> Incident:
+    """Return the incident with the faults that its patterns stand for, such as each restart of a crash loop."""
+    patterns = list(filter(is_pattern, incident.faults))
+    if not patterns or any(span.cause not in RULES for span in incident.spans):
+        return incident
+
+    spans = [span for span in incident.spans if not is_pattern(span)]
+    if not spans:
+        return incident
+    faults = [*patterns, *find_faults(spans, is_exact=incident.is_logged)]
+    return replace(incident, faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)))
+
+
+def is_pattern(trouble: Fault | FindingSpan) -> bool:
+    """Return `Rule.is_pattern` of its cause; False if this version has no such rule."""
+    return trouble.cause in RULES and RULES[trouble.cause].is_pattern
+
+
 def _candidates(spans: Sequence[FindingSpan]) -> Iterator[_Candidate]:
     refutations = [span for span in spans if span.is_past and RULES[span.cause].refutes]
 
@@ -205,7 +224,7 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
         is_past=first.is_past,
         is_begin_seen=first.is_begin_seen,
         is_end_seen=last.is_end_seen,
-        was_leader=first.was_leader,
+        was_leader=first.was_leader and since_ns - first.since_ns <= NOTICED_NS,
         detail=measurement.detail,
         value=measurement.value,
         variant=measurement.variant,

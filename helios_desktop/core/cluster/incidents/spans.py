@@ -24,7 +24,7 @@ _UNSEEN_NS: Final = 15 * NS
 """After three of a gateway's status periods without a view of the trouble, the time of its end is unknown."""
 _FOUND_NS: Final = 4 * NS
 """What seems to begin this soon after the first status can be older: a rule needs two measurements, 2 s apart."""
-_NOTICED_NS: Final = 10 * NS
+NOTICED_NS: Final = 10 * NS
 """Within two of a gateway's status periods, a change is noticed."""
 _REMEMBERED_NS: Final = 600 * NS
 """No rule looks further back than a crash loop does."""
@@ -127,7 +127,7 @@ class TickFindings:
         else:
             severity = finding.severity or _SEVERITIES.get(finding.level, Severity.NOTICE)
 
-        can_be_lost = rule.scope is Scope.CAUSE and finding.level is not Health.HEALTHY
+        can_be_lost = rule.scope is Scope.CAUSE and not rule.is_pattern and finding.level is not Health.HEALTHY
         blames_nobody = rule.scope is Scope.EFFECT or not finding.nodes
         nodes = (WHOLE_CLUSTER,) if blames_nobody else finding.nodes
         for node in nodes:
@@ -147,14 +147,14 @@ class TickFindings:
                 last_ns=now_ns,
                 lingers_ns=lingers_ns,
                 is_begin_seen=is_begin_seen,
-                was_leader=self.leader_before(since_ns, _NOTICED_NS) == node,
+                was_leader=self.leader_before(since_ns) == node,
                 detail=finding.detail,
                 value=finding.value,
                 variant=finding.variant,
             )
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 
-    def leader_before(self, at_ns: EpochNs, within_ns: int) -> str | None:
+    def leader_before(self, at_ns: EpochNs, within_ns: int = NOTICED_NS) -> str | None:
         """Return the id of the last member that became leader before a time; None if there is no such member.
 
         Args:
@@ -199,7 +199,7 @@ class TickFindings:
         watched_ns = first_ns if blind_until_ns is None else max(first_ns, blind_until_ns)
         if since_ns is None:
             # A rule needs several reports to find a disturbance, so that is older than its finding.
-            return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + _NOTICED_NS
+            return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + NOTICED_NS
 
         began_with_watching = watched_ns - NS <= since_ns < watched_ns + _FOUND_NS
         # A lost member is known to have taken part until then.

@@ -220,6 +220,7 @@ class Rule:
         is_detail_of_one: `{detail}` is about one member, so it is left out for several.
         mentions_writes: The headline already says what happens to writes.
         is_planned: The fault looks like maintenance, so it is only a notice without an alert, unless it is critical.
+        is_pattern: The fault is only a label for repeated losses of a member, each of which keeps its own span and row.
         disturbs: The fault harms running members, and can slow or stop writes.
         is_slowness: Writes still work, so an alert waits for about a minute, unless the member is lost.
         is_permanent: The fault cannot be undone. Its incident only expires.
@@ -256,6 +257,7 @@ class Rule:
     is_detail_of_one: bool = False
     mentions_writes: bool = False
     is_planned: bool = False
+    is_pattern: bool = False
     disturbs: bool = False
     is_slowness: bool = False
     is_permanent: bool = False

@@ -1,6 +1,5 @@
 """A member was restarted three times within 5 min, and never ran for more than 2 min in between.
 
-Twice is enough if members take turns, which a single rolling restart does not explain.
 Only its log shows how a process ended. There, a clean shutdown does not count; without it, the cause is probable.
 """
 
@@ -12,12 +11,7 @@ from helios_desktop.core.cluster.rules.lost_members import changes
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.series_limits import (
-    CRASH_LOOP_NS,
-    CRASH_LOOP_RESTARTS,
-    IN_TURN_RESTARTS,
-    RESTART_PAUSE_NS,
-)
+from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, RESTART_PAUSE_NS
 from helios_protocol.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
@@ -25,14 +19,10 @@ _STEADY_NS: Final = 20 * NS
 within `RESTART_PAUSE_NS`."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
-    series = {node: _last_series(changes(facts, "restarted", CRASH_LOOP_NS, node)) for node in facts.members}
-    repeats = [restarts[-1] for restarts in series.values() if len(restarts) >= IN_TURN_RESTARTS]
-    is_in_turn = any(earlier.at_ns < later.after_ns for earlier in repeats for later in repeats)
-    needed = IN_TURN_RESTARTS if is_in_turn else CRASH_LOOP_RESTARTS
-
+def find_loops(facts: Facts, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:
+    """Yield a finding for each member that has at least `needed` recent restarts, and does not run steadily yet."""
     for node, member in facts.members.items():
-        restarts = series[node]
+        restarts = recent_restarts(facts, node)
         if len(restarts) < needed:
             continue
 
@@ -58,8 +48,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
-def _last_series(restarts: list[MemberChange]) -> list[MemberChange]:
-    """Return the restarts since the member last kept running."""
+def recent_restarts(facts: Facts, node: str) -> list[MemberChange]:
+    """Return the restarts within `CRASH_LOOP_NS` since the member last kept running, oldest first."""
+    restarts = changes(facts, "restarted", CRASH_LOOP_NS, node)
     for index in range(len(restarts) - 1, 0, -1):
         if restarts[index].after_ns - restarts[index - 1].at_ns > RESTART_PAUSE_NS:
             return restarts[index:]
@@ -68,7 +59,7 @@ def _last_series(restarts: list[MemberChange]) -> list[MemberChange]:
 
 RULE = Rule(
     name="crash_loop",
-    condition=_find,
+    condition=find_loops,
     reads="the uptime of each member",
     rank=10,
     label="Crash loop",
@@ -100,4 +91,5 @@ RULE = Rule(
         ),
     ),
     explains=SILENCE | {"stopped"},
+    is_pattern=True,
 )

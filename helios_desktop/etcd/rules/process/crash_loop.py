@@ -1,0 +1,27 @@
+"""A member was restarted three times within 5 min, and never ran for more than 2 min in between.
+
+On etcd, twice is enough if members take turns, which a single rolling restart does not explain.
+Only its log shows how a process ended. There, a clean shutdown does not count; without it, the cause is probable.
+"""
+
+import dataclasses
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.process import crash_loop
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.series_limits import CRASH_LOOP_RESTARTS
+
+_IN_TURN_RESTARTS: Final = 2
+"""This many are enough if another member has as many, at other times. A rolling restart has one per member."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    series = (crash_loop.recent_restarts(facts, node) for node in facts.members)
+    repeats = [restarts[-1] for restarts in series if len(restarts) >= _IN_TURN_RESTARTS]
+    is_in_turn = any(earlier.at_ns < later.after_ns for earlier in repeats for later in repeats)
+    return crash_loop.find_loops(facts, _IN_TURN_RESTARTS if is_in_turn else CRASH_LOOP_RESTARTS)
+
+
+RULE = dataclasses.replace(crash_loop.RULE, condition=_find)
