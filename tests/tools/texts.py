@@ -39,7 +39,7 @@ from tests.support.fold_driver import captured
 from tests.support.real_faults import real_fault
 from tests.support.timelines import journal_of
 
-_RECORDINGS: Final = (
+_PATTERNS: Final = (
     "captures/*.jsonl",
     "etcd/*.jsonl",
     "etcd_logs/*.tar.xz",
@@ -48,6 +48,7 @@ _RECORDINGS: Final = (
     "releases/*/*.helios.xz",
     "sequences/*.json.xz",
 )
+RECORDINGS: Final = sorted(path for pattern in _PATTERNS for path in FIXTURES.glob(pattern))
 _SAMPLE_INTERVAL_NS: Final = 3 * NS
 
 
@@ -59,7 +60,8 @@ def _json(value: object) -> str:
     return msgspec.json.encode(value, enc_hook=dict, order="deterministic").decode()
 
 
-def _observations(fixture: Path) -> Sequence[Observation]:
+def fixture_observations(fixture: Path, scratch: Path) -> Sequence[Observation]:
+    """Read one of `RECORDINGS`. Some are unpacked into the folder `scratch`."""
     match fixture.parent.name:
         case "captures":
             return list(captured(fixture))
@@ -69,8 +71,10 @@ def _observations(fixture: Path) -> Sequence[Observation]:
             return read_run(fixture).product
         case "real_faults":
             return real_fault(fixture.name)
-        case _:
+        case "sequences":
             return read_recording(fixture).observations
+        case _:
+            return read_observations(_as_journal(fixture, scratch))
 
 
 def _as_journal(fixture: Path, scratch: Path) -> Path:
@@ -81,7 +85,7 @@ def _as_journal(fixture: Path, scratch: Path) -> Path:
     if fixture.name.endswith(".helios.xz"):
         path.write_bytes(lzma.decompress(fixture.read_bytes()))
         return path
-    with journal_of(_observations(fixture), path):
+    with journal_of(fixture_observations(fixture, scratch), path):
         return path
 
 
@@ -137,8 +141,7 @@ def _save_texts(target: Path, fixture: Path) -> None:
 @click.argument("target", type=click.Path(file_okay=False, path_type=Path))
 @click.option("--only", default="", metavar="REGEX", help="Only the fixtures whose path matches.")
 def main(target: Path, only: str) -> None:
-    fixtures = [path for pattern in _RECORDINGS for path in FIXTURES.glob(pattern)]
-    matching = [path for path in fixtures if re.search(only, path.as_posix())]
+    matching = [path for path in RECORDINGS if re.search(only, path.as_posix())]
     with ProcessPoolExecutor() as pool:
         list(pool.map(partial(_save_texts, target), matching))
     click.echo(f"Saved the texts of {len(matching)} recordings in {target}.")

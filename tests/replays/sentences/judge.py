@@ -1,0 +1,149 @@
+"""Finds sentences that are false or broken. Times are in seconds since the epoch."""
+
+import math
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.report import Role
+from helios_protocol.timestamps import NS
+from tests.replays.judging.checks import missed_length_s
+from tests.replays.judging.statements import Period, StatedOutage
+from tests.replays.lab.replay import read_run
+from tests.replays.lab.truth import gaps
+from tests.replays.sentences.reading import Passage
+from tests.replays.sequences.recording import read_recording
+
+_JUST_BEFORE_S: Final = 15
+"""A status can be 5 s old, and it can take two more to notice that the leader is lost."""
+_REPORTED_S: Final = 10
+"""A node can lead for this long before a status says so, if the monitor has to log in first."""
+
+_NODE: Final = r"([\w.-]*\w)"
+_LEADER: Final = re.compile(
+    rf"(?<!If )\b{_NODE}(?:, the leader,| (?:is|was|became) leader\b| took over)|[Tt]he leader (?:is |was )?{_NODE}"
+)
+_UPPER_BOUND: Final = r"(?P<range>(?:up|\d[\d.mins ]*) to (?=\d)(?:(?P<minutes>\d+) min)?(?: ?(?P<seconds>[\d.]+) s)?)"
+_BOUNDS: Final = (
+    re.compile(rf"(?:[Ww]rites were (?:probably )?|then |^(?:Probably )?)(?:[Ss]topped|[Rr]efused) for {_UPPER_BOUND}"),
+    re.compile(rf"(?:paused|could not write) for {_UPPER_BOUND}"),
+    re.compile(rf"(?:Writes were|Writes may have|could not write).*\t{_UPPER_BOUND}"),  # in the column of durations
+)
+_BREAKS: Final = {
+    "an empty part": re.compile(r"(?:^|[ \t(])[.,;:)](?:\s|$)|\(\)|\( |\S  +\S|“”"),
+    "doubled punctuation": re.compile(r"[,;:][.,;](?:\s|$)|\w\.[.,;](?:\s|$)"),
+    "a missing end": re.compile(r"\b(?:and|or|but|the|of|since|until|without|than)(?:[.;)]|\t|$)|[,;](?:\t|$)"),
+    "a doubled word": re.compile(r"\b([A-Za-z]+) \1(?![\w-])"),
+    "a raw value": re.compile(r"\{\w*\}|\b(?:nan|inf)\b|[a-z,] None\b|\('|\['"),
+}
+
+
+class Truth(NamedTuple):
+    """What is known about a recording without the monitor's conclusions.
+
+    leaders: for each node, when it led
+    outages: the times between two writes of a client; empty if there was none
+    error_s: the precision of the outages
+    """
+
+    leaders: dict[str, list[Period]]
+    outages: Sequence[Period] = ()
+    error_s: float = 0
+
+
+def read_truth(fixture: Path, states: Sequence[ClusterState]) -> Truth:
+    """Return the truth that was kept with a fixture. If that has no leaders, they are from the statuses."""
+    if fixture.parent.name == "lab":
+        return _lab_truth(fixture, states)
+    if fixture.parent.name != "sequences":
+        return Truth(_reported_leaders(states))
+
+    recording = read_recording(fixture)
+    zero_s = recording.zero_ns / NS
+    outages = [Period(zero_s + outage.since, zero_s + outage.until) for outage in recording.truth.outages]
+    return Truth(_reported_leaders(states), outages, recording.truth.error_s)
+
+
+def _lab_truth(fixture: Path, states: Sequence[ClusterState]) -> Truth:
+    truth = read_run(fixture).truth
+    zero_s = truth.zero_ns / NS
+    leaders = _no_leaders(states)
+    for leader in truth.leaders:
+        until = math.inf if leader.until is None else leader.until
+        leaders.setdefault(leader.node, []).append(Period(zero_s + leader.since, zero_s + until))
+    if truth.period_s is None:
+        return Truth(leaders)
+
+    outages = [Period(zero_s + since, zero_s + min(until, truth.end)) for since, until in gaps(truth)]
+    return Truth(leaders, outages, truth.period_s)
+
+
+def _no_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]:
+    return {node: [] for state in states for node in state.members}
+
+
+def _reported_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]:
+    """Return when a status said that its own node or another one led."""
+    leaders = _no_leaders(states)
+    for state, next_state in pairwise(states):
+        for observer in state.observers.values():
+            if not observer.report.statuses:
+                continue
+            status = observer.report.statuses[-1]
+            leader = observer.node if status.role is Role.LEADER else status.leader
+            # A log has only the changes, so its status holds until the next one.
+            until_ns = next_state.now_ns if observer.capabilities.has_hindsight else status.at_ns
+            if leader:
+                leaders.setdefault(leader, []).append(Period(status.at_ns / NS, until_ns / NS))
+    return leaders
+
+
+def mistakes(passages: Iterable[Passage], truth: Truth, outages: Sequence[Outage] = ()) -> dict[str, list[str]]:
+    """Return each mistake with the texts that make it. The monitor's `outages` only show what time a range is about."""
+    texts: dict[str, list[str]] = {}
+    for passage in dict.fromkeys(passages):
+        plain = passage._replace(text=_with_plain_spaces(passage.text))
+        for mistake in (*_false_leaders(plain, truth), *_low_bounds(plain, truth, outages), *_breaks(plain)):
+            texts.setdefault(mistake, []).append(f"{plain.place}: {plain.text}")
+    return texts
+
+
+def _with_plain_spaces(text: str) -> str:
+    return re.sub(r"[^\S\t]", " ", text)
+
+
+def _false_leaders(passage: Passage, truth: Truth) -> Iterator[str]:
+    names = {before or after for before, after in _LEADER.findall(passage.text)}
+    if re.search("^The leader|of the leader", passage.text):
+        names.add(passage.node)
+
+    period = Period(passage.period.since - _JUST_BEFORE_S, passage.period.until + _REPORTED_S)
+    for node in names & truth.leaders.keys():
+        if not any(map(period.overlaps, truth.leaders[node])):
+            yield f"{node} did not lead"
+
+
+def _low_bounds(passage: Passage, truth: Truth, outages: Sequence[Outage]) -> Iterator[str]:
+    matches = (match for pattern in _BOUNDS for match in pattern.finditer(passage.text))
+    for match in matches:
+        bound_s = 60 * int(match["minutes"] or 0) + float(match["seconds"] or 0)
+        subjects = [outage for outage in outages if _with_plain_spaces(outage.text) == match["range"]]
+        if subjects:
+            periods: list[Period] = [StatedOutage.of(outage, 0) for outage in subjects]
+            others = [StatedOutage.of(outage, 0) for outage in outages if outage not in subjects]
+        else:  # a sum, for example
+            periods = [passage.period]
+            others = []
+
+        for period in periods:
+            claim = StatedOutage(period.since, period.until, 0, bound_s)
+            if true_s := missed_length_s(claim, truth.outages, truth.error_s, others=others):
+                yield f"an outage of {true_s:.1f} s is called {match['range']}"
+
+
+def _breaks(passage: Passage) -> Iterator[str]:
+    return (name for name, pattern in _BREAKS.items() if pattern.search(passage.text))
