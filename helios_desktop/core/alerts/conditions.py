@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
 from helios_desktop.core.alerts.urgency import PAST_OUTAGE, find_urgency, may_continue
-from helios_desktop.core.cluster.headline import tunnel_doubt
+from helios_desktop.core.cluster.headline import is_quorum_at_risk, tunnel_doubt
 from helios_desktop.core.cluster.health.lateness import fresh_since_ns, lateness_doubt
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
@@ -154,6 +154,10 @@ def _incident_text(incident: Incident, state: ClusterState, due: Iterable[Troubl
     is_past_outage_due = any(trouble.name == PAST_OUTAGE for trouble in due)
     if is_past_outage_due and not incident.worst_outage and incident.outage and incident.outage.ended_ns:
         text += f" {incident.outage.sentence}"
+
+    has_lost_member = any(span.is_lost and span.is_lasting for span in incident.spans)
+    if has_lost_member and is_quorum_at_risk(health.votes, health.members.values(), health.writes):
+        text += " One more failure may stop writes."
     return text
 
 

@@ -1,6 +1,6 @@
 """Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
 from typing import Final, NamedTuple
 
@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural
@@ -52,12 +52,13 @@ _UNWATCHED: Final = Summary(
 )
 
 
-def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> Summary:
+def sum_up(facts: Facts, findings: Sequence[Finding], votes: Votes, tolerance: int | None) -> Summary:
     """Return the health level of the cluster, with its headline and detail.
 
     Args:
         facts: The input of the rules.
         findings: The results of `Rule.merge`, most important first.
+        votes: How many voters are left.
         tolerance: How many more voters can fail without a loss of quorum; None if unknown.
     """
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
@@ -81,8 +82,25 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         return Summary(first.level, first.headline, " ".join([*causes, *texts]))
 
     writes = first.text if rule.scope is Scope.EFFECT else _writes_text(facts, tolerance)
+    if tolerance is None and is_quorum_at_risk(votes, facts.members.values(), facts.writes.writes):
+        what = "writes" if facts.writes.writes is Writes.IDLE else "them"
+        writes += f" One more failure may stop {what}."
     news = _news_of_silence(facts, first) if first.cause == "silent" else ()
     return Summary(first.level, first.headline, " ".join([*news, *causes, writes]))
+
+
+def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], writes: Writes) -> bool:
+    """Return whether one more failure stops writes if the members that are not responding are down.
+
+    Only their gateways may be down, so the failure tolerance itself is unknown.
+    """
+    if votes is None or writes in (Writes.STOPPED, Writes.UNKNOWN):
+        return False
+
+    reachable_count = sum(member.reachability is Reachability.REACHABLE for member in members)
+    if writes is Writes.IDLE and reachable_count < votes.quorum:
+        return False  # a member that is not watched may have failed already
+    return votes.left <= votes.quorum and any(member.silence for member in members)
 
 
 def _news_of_silence(facts: Facts, silent: Finding) -> Iterator[str]:

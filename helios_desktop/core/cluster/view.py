@@ -414,7 +414,7 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     voters = [members[node] for node in evidence.voters]
     votes = Votes(sum(not voter.is_lost for voter in voters), len(voters), evidence.quorum)
     tolerance = _tolerance(facts, findings, voters, votes)
-    level, headline, detail, is_partial = sum_up(facts, findings, tolerance)
+    level, headline, detail, is_partial = sum_up(facts, findings, votes, tolerance)
 
     return ClusterHealth(
         level=level,

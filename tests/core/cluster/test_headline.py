@@ -64,3 +64,35 @@ def test_forwarded_port_that_has_ended_blames_no_member() -> None:
         driver.beat(but=("node3",))
     assert driver.state.health.detail.endswith("The tunnel or forwarded port to node3 may have ended.")
     assert not driver.state.open_incidents
+
+
+def with_silent_nodes(size: int, watched: int, silent: int, *, is_busy: bool = True) -> FoldDriver:
+    """Return a cluster whose first nodes are watched. The last of those are not responding."""
+    members = tuple(f"node{number}" for number in range(1, size + 1))
+    driver = FoldDriver(*members[:watched])
+    for period in range(7):
+        driver.wait(5)
+        responding = watched if period < 2 else watched - silent
+        driver.beat(commit=100 + period if is_busy else 100, members=members, but=members[responding:])
+    driver.tick()
+    return driver
+
+
+@pytest.mark.parametrize(
+    ("size", "watched", "silent"), [(2, 2, 1), (3, 3, 1), (3, 2, 1), (4, 4, 1), (5, 5, 2), (5, 3, 2), (7, 7, 3)]
+)
+def test_plain_cluster_without_a_spare_node_warns_of_the_next_failure(size: int, watched: int, silent: int) -> None:
+    health = with_silent_nodes(size, watched, silent).state.health
+    assert health.detail == "Writes work. One more failure may stop them."
+    assert health.tolerance is None
+
+
+@pytest.mark.parametrize(("size", "watched", "silent"), [(5, 5, 1), (5, 2, 1), (7, 7, 2)])
+def test_plain_cluster_that_may_have_a_spare_node_does_not_warn(size: int, watched: int, silent: int) -> None:
+    assert with_silent_nodes(size, watched, silent).state.health.detail == "Writes work."
+
+
+def test_idle_plain_cluster_warns_of_the_next_failure_only_while_it_has_a_quorum() -> None:
+    assert with_silent_nodes(3, 3, 1, is_busy=False).state.health.detail.endswith("One more failure may stop writes.")
+    assert "failure" not in with_silent_nodes(3, 3, 2, is_busy=False).state.health.detail
+    assert "failure" not in with_silent_nodes(3, 2, 1, is_busy=False).state.health.detail
