@@ -47,32 +47,45 @@ class EvidenceLine(NamedTuple):
         return f"{self.source}: {self.quote}" if self.quote else ""
 
 
+class _Candidate(NamedTuple):
+    """A line that may be shown. Its `addition` names further members, so it stays even if another line has the same."""
+
+    at_ns: int
+    line: EvidenceLine
+    addition: str
+
+
 def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
     """Return the most relevant clues, oldest first. Clues that differ only in their member share a line."""
     clues_by_text: dict[str, list[Clue]] = {}
     for clue in _relevant_clues(incident):
         clues_by_text.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
 
-    candidates: list[tuple[int, EvidenceLine]] = []
+    candidates: list[_Candidate] = []
     for first, *others in clues_by_text.values():
         at_ns = first.at_ns if first.message is None else first.message.received_ns
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
+        addition = ""
         if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
             is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
             when = "" if is_together else ", at another time"
-            more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()
+            addition = f"The same applies to {members_text(names)}{when}."
 
         source = _source(first.message, state)
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
-        if quote and any(line.source == source for _at_ns, line in candidates):
+        if quote and any(candidate.line.source == source for candidate in candidates):
             continue  # each log line is quoted only once
-        candidates.append((at_ns, EvidenceLine(what + stop.strip(), more, source, first.message, quote)))
+        line = EvidenceLine(what + stop.strip(), more, source, first.message, quote)
+        candidates.append(_Candidate(at_ns, line, addition))
 
     further_causes = len({fault.cause for fault in incident.faults}) - 1
     lines: list[EvidenceLine] = []
-    for _at_ns, line in sorted(candidates[: MAX_EVIDENCE + further_causes], key=lambda item: item[0]):
-        is_repeat = any(earlier.more == line.more for earlier in lines)
-        lines.append(line._replace(more="") if is_repeat else line)
+    explanations: set[str] = set()
+    for _at_ns, line, addition in sorted(candidates[: MAX_EVIDENCE + further_causes], key=lambda item: item.at_ns):
+        is_repeat = line.more in explanations
+        explanations.add(line.more)
+        more = addition if is_repeat else f"{line.more} {addition}".strip()
+        lines.append(line._replace(more=more))
     return tuple(lines)
 
 

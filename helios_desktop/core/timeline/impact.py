@@ -39,6 +39,10 @@ def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
     if outage.ended_ns is not None:
         return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
 
+    votes = state.health.votes
+    if votes is None:
+        return None  # nothing is known about the present, for example because Status is turned off
+
     since = f"since {time_text(outage.began_ns.latest, zone)}"
     if not outage.is_begin_seen:
         since += " or earlier"
@@ -47,11 +51,10 @@ def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
     if outage.certainty is Certainty.LOCAL:
         return Statement(f"{who} {has} been unable to write {since}.", "It is unknown whether the others can write.")
 
-    votes = state.health.votes
-    quorum = "" if votes is None else f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
+    quorum = f"a quorum needs {votes.quorum} of {plural(votes.voters, state.noun)}"
     if outage.is_probable:
         return Statement(f"Writes have probably been stopped {since}.", f"{who} {has} committed nothing, and {quorum}.")
-    lacks_quorum = votes is not None and votes.left < votes.quorum
+    lacks_quorum = votes.left < votes.quorum
     return Statement(f"Writes have been {outage.verb} {since}.", as_sentence(quorum) if lacks_quorum else "")
 
 

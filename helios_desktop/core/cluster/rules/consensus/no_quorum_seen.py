@@ -9,25 +9,42 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import unchanged_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
 from helios_protocol.names import sorted_names
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     if facts.writes.is_blocked_here:
-        evidence = facts.evidence
-        blocked = facts.writes.blocked
-        others = sorted_names(evidence.voters - blocked.keys())
-        is_leaderless = not facts.leadership.exists and any(map(evidence.has_no_leader, blocked))
-        doubt = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
         yield Finding(
-            nodes=tuple(sorted_names(blocked)),
-            text=facts.writes.text if evidence.valid_observers.keys() & others else f"Writes are stopped, {doubt}.",
+            nodes=tuple(sorted_names(facts.writes.blocked)),
+            text=_writes_text(facts),
             level=Health.CRITICAL,
             since_ns=facts.outage_since_ns,
-            detail="no leader" if is_leaderless else "no working leader",
+            detail=_detail(facts),
             clues=unchanged_index_clues(facts, "no_quorum_seen"),
         )
+
+
+def _writes_text(facts: Facts) -> str:
+    others = sorted_names(facts.evidence.voters - facts.writes.blocked.keys())
+    if len(others) < 2 or facts.evidence.valid_observers.keys() & others:
+        return facts.writes.text
+    doubt = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
+    return f"Writes are stopped, {doubt}."
+
+
+def _detail(facts: Facts) -> str:
+    """Return the words after “node1 has”. A member that reports that it leads does not lack a leader."""
+    evidence = facts.evidence
+    claimants = [node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)]
+    if any(evidence.can_commit(node) is False for node in claimants):
+        return "no contact with a quorum"
+    if claimants:
+        return "stopped committing"
+    if not facts.leadership.exists and any(map(evidence.has_no_leader, facts.writes.blocked)):
+        return "no leader"
+    return "no working leader"
 
 
 RULE = Rule(
