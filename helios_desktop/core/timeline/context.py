@@ -28,6 +28,7 @@ from helios_desktop.core.model.event import (
     MonitorSuspended,
     NodeReach,
     NodeRestarted,
+    TermChange,
     one_line,
 )
 from helios_desktop.core.model.event_types import Severity
@@ -39,6 +40,7 @@ from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.fault_bars import has_bar
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
+from helios_desktop.core.timeline.grouping import ELECTION_PAUSE_NS
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_protocol.message_types import SUBSCRIPTIONS
 from helios_protocol.messages import StateChange
@@ -46,7 +48,7 @@ from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
 CONTEXT_TYPES: Final = frozenset(
-    {"leader_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
+    {"leader_change", "term_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
     | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
 )
 """The rows of these events are made here."""
@@ -236,6 +238,7 @@ class Context:
 
         # Each of these takes the place of the event's row with that key, if there is one.
         replacements = {row.key: row for row in chain(_subscriptions(events), self._start(events))}
+        replacements |= {row.key: row for row in self._elections_without_winner(events)}
         for row, body in events:
             if isinstance(body, MonitorSuspended):
                 gap = _no_data(body.since_ns, body.until_ns, "Helios Desktop was suspended.")
@@ -315,6 +318,27 @@ class Context:
             yield replace(change, kind=RowKind.STEPS)
         yield start
 
+    def _elections_without_winner(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
+        """Return one row per series of new terms, unless it ends with a known leader. A follower may not name it."""
+        wins = [*self._reported_wins.values(), *(row for row, body in events if isinstance(body, LeaderChange))]
+        won_terms = {row.term for row in wins}
+        wins_without_term = _Periods(("", _period(row)) for row in wins if row.term is None)
+
+        elections: list[list[tuple[Row, TermChange]]] = []
+        open_until_ns = 0
+        for row, body in events:
+            if not isinstance(body, TermChange):
+                continue
+            if row.at_ns >= open_until_ns:
+                elections.append([])
+            elections[-1].append((row, body))
+            open_until_ns = row.at_ns + ELECTION_PAUSE_NS
+
+            if body.new_term in won_terms or wins_without_term.cover("", _period(row)):
+                elections.pop()
+                open_until_ns = 0
+        return map(_election_row, elections)
+
     def _disconnections(self, events: Sequence[tuple[Row, Fact]], faults: _Periods, *, is_live: bool) -> Iterator[Row]:
         """Yield one row for the connections that were lost together, unless faults of their nodes explain that."""
         groups: list[list[Row]] = []
@@ -364,6 +388,21 @@ def _disconnection_row(group: Sequence[Row]) -> Row:
         nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
         subject=one_line(f"Helios Desktop {verb} to {names}{full_stop}"),
     )
+
+
+def _election_row(attempts: Sequence[tuple[Row, TermChange]]) -> Row:
+    """Merge the rows of new terms that followed each other."""
+    first, first_change = attempts[0]
+    last, last_change = attempts[-1]
+    term = last_change.new_term
+
+    # After a gap, `first.rest` says that the time is uncertain, and then so is the length.
+    when = first.rest
+    if not when and last.at_ns - first.at_ns >= NS:
+        when = f"over {length_text(first.at_ns, last.at_ns)}"
+    rise = f"the term rose from {first_change.old_term} to {term} {when}".rstrip()
+    rest = f"No leader is known for term {term}."
+    return replace(first, kind=RowKind.ELECTIONS, subject=as_sentence(rise), rest=rest, term=term)
 
 
 def _repeated_wins(wins: Iterable[Row]) -> set[str]:

@@ -20,7 +20,7 @@ from helios_protocol.timestamps import NS
 
 REPEAT_NS: Final = 300 * NS
 """After a longer pause, the same error no longer counts as a repeat."""
-_ELECTION_NS: Final = 30 * NS
+ELECTION_PAUSE_NS: Final = 30 * NS
 """Changes of role in one election are at most this far apart: several times the usual election timeouts."""
 _MAX_UNBUNDLED: Final = 100_000
 """This is enough for more than a day with an error every second. A shorter time range shows the rest."""
@@ -145,7 +145,7 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
         case RowKind.ELECTIONS:
             # The losers learn of the result after the winner does.
             is_same = winner is None or (not row.is_election and row.term is not None and row.term == winner.term)
-            return is_same and pause_ns <= _ELECTION_NS
+            return is_same and pause_ns <= ELECTION_PAUSE_NS
         case _:
             return last is previous and row.event is not None and not (row.kind in LANDMARKS or row.duration_ns)
 
@@ -158,6 +158,8 @@ def _with_end(row: Row, zone: Zone) -> Row:
 
 
 def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
+    # A change of role says more about its election than the rise of the term does.
+    rows = [row for row in rows if row.type != "term_change"] or rows
     first = rows[0]
     if len(rows) == 1:
         return _with_end(first, zone)
