@@ -63,12 +63,13 @@ def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Ev
 
     candidates: list[_Candidate] = []
     for first, *others in clues_by_text.values():
-        at_ns = first.at_ns if first.message is None else first.message.received_ns
+        at_ns = _seen_ns(first)
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
         addition = ""
         if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
-            is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
-            when = "" if is_together else ", at another time"
+            # The time of a report says little about that of the event: the monitor may have reconnected late.
+            is_together = all(abs(_seen_ns(clue) - at_ns) < TOGETHER_NS for clue in others)
+            when = "" if is_together else f", as seen by {time_text(max(map(_seen_ns, others)), zone)}"
             addition = f"The same applies to {members_text(names)}{when}."
 
         source = _source(first.message, state)
@@ -87,6 +88,10 @@ def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Ev
         more = addition if is_repeat else f"{line.more} {addition}".strip()
         lines.append(line._replace(more=more))
     return tuple(lines)
+
+
+def _seen_ns(clue: Clue) -> int:
+    return clue.at_ns if clue.message is None else clue.message.received_ns
 
 
 def _relevant_clues(incident: Incident) -> list[Clue]:

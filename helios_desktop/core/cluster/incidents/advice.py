@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.rules.rule import Rule, Step, Variant
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
+from helios_desktop.core.model.incident import Fault, Incident, Votes, nodes_of
 from helios_desktop.core.model.sentences import members_text, with_noun
 from helios_desktop.core.sources.net.failures import explain
 from helios_protocol.names import sorted_names
@@ -45,7 +45,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
             continue
         dated_fault = replace(fault, until_ns=fault.until_ns or over_ns)
         nodes = _affected_nodes(incident, fault)
-        by_cause[fault.cause] = _fault_steps(dated_fault, nodes, incident.clues, state, time_text)
+        by_cause[fault.cause] = _fault_steps(dated_fault, nodes, incident, state, time_text)
 
     main_steps, *others = by_cause.values()
     first_steps = [other_steps[0] for other_steps in others if other_steps]
@@ -58,7 +58,7 @@ def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
 
 
 def _fault_steps(
-    fault: Fault, nodes: Sequence[str], clues: Sequence[Clue], state: ClusterState, time_text: TimeText
+    fault: Fault, nodes: Sequence[str], incident: Incident | None, state: ClusterState, time_text: TimeText
 ) -> list[Step]:
     """Return the advice for members with this fault; none for a cause that only another version knows."""
     rule = RULES.get(fault.cause)
@@ -66,19 +66,33 @@ def _fault_steps(
     if rule is None:
         return []
 
-    words = _words(nodes, state) | {"at": time_text(fault.since_ns)}
+    clues = incident.clues if incident else ()
+    faults = incident.faults if incident else ()
+    starts = {other.node: time_text(other.since_ns) for other in faults if other.cause == fault.cause}
+    others = [f"{node} ({starts[node]})" if node in starts else node for node in nodes[1:]]
+
+    words = _words(nodes, state) | {"at": time_text(fault.since_ns), "others": members_text(others)}
     advice = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
     if over_ns is None and fault.is_probable and rule.doubt:
         advice[0] = advice[0]._replace(why=f"{advice[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
         example = "The commands use {node} only as an example: check each of {nodes}."
         advice[0] = advice[0]._replace(why=f"{advice[0].why} {example}".lstrip())
+    elif others:
+        advice = _for_all_members(advice)
 
     def filled(template: str) -> str:
         return with_noun(template, state.noun).format_map(words)
 
     advice = [step._replace(what=filled(step.what), why=filled(step.why)) for step in advice]
     return adviser_of(state.observers.values()).complete(advice, state, nodes, _period(fault.since_ns, over_ns))
+
+
+def _for_all_members(advice: list[Step]) -> list[Step]:
+    """Name the other affected members in the first step that is about only one."""
+    first = next((step for step in advice if "{node}" in step.what or "{host}" in step.what), None)
+    addition = "Do the same for {others}."
+    return [step._replace(why=f"{step.why} {addition}".lstrip()) if step is first else step for step in advice]
 
 
 def _words(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
@@ -160,7 +174,7 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
         if faults:
             worst_fault = max(faults, key=lambda fault: fault.weight)
             nodes = _affected_nodes(incident, worst_fault)
-            advice += _fault_steps(worst_fault, nodes, incident.clues, state, time_text)
+            advice += _fault_steps(worst_fault, nodes, incident, state, time_text)
     return advice or list(_lag_steps(state, node))
 
 
@@ -196,7 +210,7 @@ def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
         if observer.report.conditions:
             condition = observer.report.conditions[0]
             fault = Fault(cause=condition.cause, since_ns=state.now_ns)
-            return _fault_steps(fault, condition.nodes, (), state, time_text)
+            return _fault_steps(fault, condition.nodes, None, state, time_text)
     return []
 
 

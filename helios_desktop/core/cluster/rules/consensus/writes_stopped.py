@@ -19,7 +19,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     node = leader if leader in blocked else min(blocked, default="")
     text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
     others = sorted_names(other for other, why in blocked.items() if other != node and why == blocked[node])
-    if others and node != leader:
+    if others:
         text += f" The same goes for {members_text(others)}."
     yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
