@@ -13,6 +13,8 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.formatting import zone_of
 from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
+from helios_desktop.core.timeline.hindsight import is_trouble
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.host import AppInterface
@@ -168,6 +170,14 @@ class PlaybackController:
         is_selected = self._graphs.range.selected is not None and self._view.navigator.incident is None
         return self._graphs.visible_ns() if is_selected else None
 
+    def _last_incident(self) -> IncidentDescription | None:
+        """Describe the incident with the newest fault or outage, if there is one."""
+        view = self._view
+        row = max(filter(is_trouble, view.periods or ()), key=lambda row: row.at_ns, default=None)
+        if row is None or row.incident is None:
+            return None
+        return describe_incident(row.incident, view.latest, zone_of(view.times), row.until_ns)
+
     def _ask_to_save(self, kind: FileKind) -> None:
         view = self._view
         source = view.source
@@ -175,18 +185,23 @@ class PlaybackController:
             self._show_error("Nothing to save: nothing is recorded for this cluster.")
             return
 
+        description = view.description
+        # An opened recording is already limited to what matters.
+        if description is None and kind is REPORT and view.live is not None:
+            description = self._last_incident()
         choices = time_span_options(
             view.end_ns,
             self._selected_range,
             None if self._graphs.range.selected else self._graphs.visible_ns(),
             view.times,
             is_opened=view.live is None,
-            description=view.description,
+            description=description,
+            is_shown=view.description is not None,
         )
         if kind is RECORDING:
             write = partial(save_recording, source.recording_path)
         else:
-            write = partial(save_report, zone_of(view.times), view.description, source.recording_path)
+            write = partial(save_report, zone_of(view.times), description, source.recording_path)
 
         dialog = SaveDialog(kind, choices, default_path(source, kind.suffix), write, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)

@@ -135,6 +135,7 @@ def time_span_options(
     *,
     is_opened: bool = False,
     description: IncidentDescription | None = None,
+    is_shown: bool = True,
 ) -> tuple[TimeSpanOption, ...]:
     """Return the time ranges to offer for saving. Exactly one is the default.
 
@@ -145,7 +146,8 @@ def time_span_options(
         style: The time format.
         is_opened: The source is an opened recording, which is already limited to what matters. Without a selection or
             an incident, the default is then everything instead of 30 minutes.
-        description: The incident that the window shows, if any. It is offered first.
+        description: The incident to offer first, if any.
+        is_shown: The window shows that incident. Otherwise it is the last one.
     """
     style = clock_style(style)
     # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.
@@ -154,7 +156,8 @@ def time_span_options(
     found = []
     if description is not None:
         detail = _span_text(description.range_ns, style)
-        found.append(TimeSpanOption("Around this incident", description.range_ns, detail, is_default=selected is None))
+        text = "Around this incident" if is_shown else "Around the last incident"
+        found.append(TimeSpanOption(text, description.range_ns, detail, is_default=selected is None))
     if selected is not None:
         found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
     for minutes in (5, 30):
@@ -190,7 +193,7 @@ def save_report(
 
     Args:
         zone: The time zone of the report; None for the local one.
-        description: The shown incident, if any. The report is about this incident if `span` is the range around it.
+        description: The offered incident, if any. The report is about it if `span` is the range around it.
         source: The journal or recording to read.
         span: The time range that the report covers; None for everything.
         path: The HTML file to write.
