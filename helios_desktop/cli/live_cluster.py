@@ -28,7 +28,6 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import duration_text, size_text
-from helios_desktop.core.model.incident import count_interruptions
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
@@ -290,7 +289,7 @@ class EventCounters:
         # The state also has those from before, if logs were read.
         if outages := [outage for outage in state.outages if (outage.ended_ns or now_ns) >= self._since_ns]:
             longest = max(outages, key=lambda outage: outage.weight)
-            parts.append(longest.phrase + longest.among(count_interruptions(outages)))
+            parts.append(longest.phrase + longest.among(outages))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_data_ns)} without data")
 

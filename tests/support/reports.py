@@ -193,6 +193,13 @@ def section(page: Element, heading: str) -> Element:
     return next(part for part in page.all("section") if any(h2.text == heading for h2 in part.all("h2")))
 
 
+def opening(page: Element) -> dict[str, str]:
+    """Return the `Title`, and the paragraphs below it by their labels."""
+    summary = page.one("dl", class_="opening")
+    paragraphs = zip(summary.all("dt"), summary.all("dd"), strict=True)
+    return {"Title": page.one("h1").text} | {label.text: paragraph.text for label, paragraph in paragraphs}
+
+
 def sentences(page: Element) -> list[str]:
     """Return the rows of *What happened*: time and sentence, and then end and duration if there are any."""
     rows = [row.all("td") for table in page.all("table", class_="happened") for row in table.all("tr")[1:]]

@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS, format_timestamp
 
 Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
 """Yields the lines of a file below its header. A zone of None is local time."""
-Header = Callable[[ExportMeta, tzinfo | None], str]
+Header = Callable[[SourceReader, ExportMeta, tzinfo | None], str]
 
 _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
 _GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")
@@ -112,7 +112,7 @@ class Format(StrEnum):
         suffix: The extension of the file name, with its dot.
         description: A phrase for the user about what the file contains.
         lines: Yields the lines below the header, given an open source and a time zone.
-        header: Returns the text above the rows, given the metadata and a time zone; "" if the format is not a table.
+        header: Returns the text above the rows, given the source, its metadata and a time zone; "" if not a table.
     """
 
     label: str
@@ -128,7 +128,7 @@ class Format(StrEnum):
         suffix: str,
         description: str,
         lines: Writer,
-        header: Header = lambda _meta, _zone: "",
+        header: Header = lambda *_inputs: "",
     ) -> Self:
         """Declare a format."""
         self = str.__new__(cls, name)
@@ -140,12 +140,12 @@ class Format(StrEnum):
         self.header = header
         return self
 
-    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), lambda _meta, _zone: csv_header()
+    CSV = "csv", "CSV", ".csv", "a table for spreadsheets", _per_row(csv_line), lambda *_inputs: csv_header()
     MARKDOWN = (
         "md",
         "Markdown",
         ".md",
-        "a table for a ticket or a chat, with repeats grouped",
+        "a summary and a table, for a ticket or a chat",
         markdown_lines,
         markdown_header,
     )

@@ -1,18 +1,23 @@
-"""The export for people: what it covers, and a table in which repeats are grouped as in the window."""
+"""The export for people: a summary, what it covers, and a table in which repeats are grouped as in the window."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from datetime import tzinfo
 from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.csv_columns import subjects_of
 from helios_desktop.core.export.event_source import SourceReader
-from helios_desktop.core.export.meta import ExportMeta, missing_periods
+from helios_desktop.core.export.meta import ExportMeta, missing_periods, states_of
+from helios_desktop.core.export.opening import opening_of
+from helios_desktop.core.journal.reader import LAST
 from helios_desktop.core.model.event import one_line
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, date_time_text, plain_numbers
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.timeline.filter_text import filter_text
 from helios_desktop.core.timeline.grouping import group_repeats
@@ -22,6 +27,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, Ro
 TABLE_HEAD: Final = "| Time | Severity | Node | Event | End | Duration |\n|---|---|---|---|---|---|\n"
 _MAX_GAPS: Final = 20
 _MAX_CELL: Final = 1_000
+_MAX_PARAGRAPH: Final = 4_000
 _GROUPED_AT_ONCE: Final = 50_000
 """A week with its periodic messages would not fit into memory."""
 _MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # within a word, _ is no markup
@@ -30,8 +36,33 @@ _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
 """Tickets and chats make a link of a URL, a mail address, a mention or a domain."""
 
 
-def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:
-    """Return the lines about cluster, range, filter and gaps, and the table's head. A `zone` of None is local time."""
+def markdown_header(reader: SourceReader, meta: ExportMeta, zone: tzinfo | None) -> str:
+    """Return the summary, what the export covers, and the table's head. A `zone` of None is local time."""
+    since_ns, last_ns = meta.span_ns or (0, 0)
+    until_ns = min(last_ns + 1, reader.query.filter.until_ns or LAST)
+    opening = opening_of(reader.timeline, _end_states(reader, meta), (since_ns, until_ns), zone)
+    blocks = [
+        f"# {_escaped(opening.title)}",
+        *(f"**{label}.** {_escaped(text, _MAX_PARAGRAPH)}" for label, text in opening.paragraphs.items()),
+        "\n".join(_scope_lines(reader, meta, zone)),
+        TABLE_HEAD,
+    ]
+    return "\n\n".join(blocks)
+
+
+def _end_states(reader: SourceReader, meta: ExportMeta) -> Sequence[ClusterState]:
+    """Return the last state of each session in the range. The present says nothing about a range that ended earlier."""
+    live = reader.source.live
+    if meta.span_ns is None:
+        return ()
+    if live is None or meta.span_ns[1] >= live.now_ns:
+        return meta.states
+    if reader.reader is None:
+        return [replace(live.state, health=ClusterHealth(), open_incidents=())]
+    return states_of(reader.reader, reader.query.filter)
+
+
+def _scope_lines(reader: SourceReader, meta: ExportMeta, zone: tzinfo | None) -> Iterator[str]:
     span = " to ".join(date_time_text(at_ns, zone, with_zone=True) for at_ns in meta.span_ns or ())
     gaps = [f"{date_time_text(since_ns, zone)}, {reason}" for since_ns, reason in missing_periods(meta)]
     if len(gaps) > _MAX_GAPS:
@@ -39,18 +70,22 @@ def markdown_header(meta: ExportMeta, zone: tzinfo | None) -> str:
     if meta.dropped_events:
         gaps.append(f"Retention had deleted {count_text(meta.dropped_events, 'older event')}.")
 
-    query = meta.query or Query(ALL_KINDS)
-    lines = [
-        f"# Timeline of {_escaped(meta.cluster or 'a cluster')}",
-        "",
-        f"- Range: {span or 'nothing was recorded'}",
-        f"- Filter: {_escaped(_query_text(query))}",
-        "- Gaps:" if gaps else "- Gaps: none",
-        *(f"  - {_escaped(gap)}" for gap in gaps),
-        "",
-        TABLE_HEAD,
-    ]
-    return "\n".join(lines)
+    yield f"- Cluster: {_escaped(meta.cluster or 'unnamed')}"
+    yield f"- Range: {span or 'nothing was recorded'}"
+    yield f"- Filter: {_escaped(_query_text(reader.query))}"
+    if omissions := _omissions(reader):
+        yield f"- Rows that the filter leaves out: {_escaped(omissions)}. The summary above is not filtered."
+    yield "- Gaps:" if gaps else "- Gaps: none"
+    yield from (f"  - {_escaped(gap)}" for gap in gaps)
+
+
+def _omissions(reader: SourceReader) -> str:
+    """Return how many of the range's usual rows the table lacks, such as `outages (1) and faults (2)`; "" if none."""
+    query = reader.query
+    within = EventFilter(since_ns=query.filter.since_ns, until_ns=query.filter.until_ns)
+    counts = reader.timeline.counts(within, DEFAULT_KINDS)
+    counts -= reader.timeline.counts(query.filter, query.listed_kinds & DEFAULT_KINDS)
+    return names_text([f"{kind.label} ({count_text(counts[kind])})" for kind in RowKind if counts[kind]])
 
 
 def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
@@ -83,8 +118,8 @@ def _query_text(query: Query) -> str:
     return f"{kinds}, matching “{conditions}”" if conditions else kinds
 
 
-def _escaped(text: str) -> str:
-    return _WORD_OR_SIGN.sub(_inactive, one_line(plain_numbers(text), _MAX_CELL))
+def _escaped(text: str, limit: int = _MAX_CELL) -> str:
+    return _WORD_OR_SIGN.sub(_inactive, one_line(plain_numbers(text), limit))
 
 
 def _inactive(word: re.Match[str]) -> str:

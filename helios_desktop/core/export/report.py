@@ -1,7 +1,7 @@
 """Writes the incident report of a recording: one HTML file without scripts or other files, for screen and paper."""
 
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import tzinfo
 from functools import cache, partial
 from importlib.resources import files
@@ -12,11 +12,13 @@ from typing import Final, NamedTuple
 from jinja2 import DictLoader, Environment, StrictUndefined, Template
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.consensus import snapshot_stall
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.event_json import is_derived
 from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.meta import merged_quality
+from helios_desktop.core.export.opening import importance, opening_of, times_without_data
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
 from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, chart
@@ -34,8 +36,9 @@ from helios_desktop.core.model.formatting import (
     latency_text,
     signed_text,
 )
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, as_quoted
-from helios_desktop.core.model.sentences import capitalized, plural
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
@@ -46,7 +49,7 @@ from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.system.version import program_version
 from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.core.timeline.grouping import group_repeats, most_important
-from helios_desktop.core.timeline.hindsight import doubts
+from helios_desktop.core.timeline.hindsight import DISCONNECTED_TYPES
 from helios_desktop.core.timeline.row import DEFAULT_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 
@@ -157,20 +160,28 @@ def _template_values(
     is_open = summary.is_open and (only_incident is None or only_incident.until_ns is None)
 
     # The curves of all sections are filled in one pass over the samples.
-    incident_curves = [Curves(_overlap(description.range_ns, span), description.graphs) for description in descriptions]
+    is_about_elections = any(_is_about_elections(description.incident) for description in descriptions)
+    has_terms = any("term" in description.graphs for description in descriptions)
+    appendix_keys = ("term",) if has_terms and not is_about_elections else ()
+    appendix_curves = Curves(span, appendix_keys)
+    incident_curves = [
+        Curves(_overlap(description.range_ns, span), [key for key in description.graphs if key not in appendix_keys])
+        for description in descriptions
+    ]
     overview_curves = [] if only_incident else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
     check_curves = [] if summary.incidents else checked_curves(span, summary.end.source)
-    recorded.fill(incident_curves + overview_curves + check_curves, job)
+    recorded.fill([*incident_curves, *overview_curves, *check_curves, appendix_curves], job)
 
     timeline = read_timeline(reader)
     periods = timeline.periods()
     within = EventFilter(since_ns=span[0], until_ns=span[1])
     rows, events_note = _read_rows(timeline, replace(event_filter, since_ns=span[0], until_ns=span[1]), job)
-    lines, more_lines = _story(timeline, within, clock)
+    states = [session.end for session in sessions]
+    gaps = times_without_data(periods, states, span)
+    is_relevant = _relevance_test([description.incident for description in descriptions], gaps)
+    lines, more_lines = _story(timeline, within, clock, is_relevant)
     notes = [note for note in reader.notes() if within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
 
-    caveats = ["The recording was not analyzed"] if reader.lacks_events() else doubts(periods, within)
-    title, reason = report_summary.headline(summary, caveats)
     is_simulated = any(session.end.is_simulated for session in sessions)
 
     return {
@@ -178,17 +189,16 @@ def _template_values(
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
         "tint": summary.end.health.level.value if is_open else "",
-        "title": title,
-        "reason": reason,
+        "opening": opening_of(timeline, states, span, clock.zone, about),
         "noun": summary.end.noun,
         "server": summary.end.server,
         "is_about_one": only_incident is not None,
-        "outage": capitalized(only_incident.worst_outage, *only_incident.names) if only_incident else "",
         "descriptions": [
             (description, chart(summary, curves, clock, description, periods))
             for description, curves in zip(descriptions, incident_curves, strict=True)
         ],
         "overview": chart(summary, overview_curves[0], clock, None, periods) if overview_curves else None,
+        "appendix_chart": chart(summary, appendix_curves, clock, descriptions[0], periods) if appendix_keys else None,
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
         "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
@@ -212,7 +222,7 @@ def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None)
     """Return the incidents that are described in full, oldest first."""
     incidents = [row for row in summary.incidents if row.incident.key == about]
     if not incidents:
-        incidents = sorted(summary.incidents, key=report_summary.importance)[-MAX_DESCRIPTIONS:]
+        incidents = sorted(summary.incidents, key=lambda row: importance(row.incident))[-MAX_DESCRIPTIONS:]
     return sorted(incidents, key=lambda row: row.incident.since_ns)
 
 
@@ -247,9 +257,36 @@ def _read_rows(timeline: Timeline, event_filter: EventFilter, job: Job) -> tuple
     return rows, note
 
 
-def _story(timeline: Timeline, within: EventFilter, clock: TimeFormatter) -> tuple[list[Row], int]:
+def _is_about_elections(incident: Incident) -> bool:
+    return any("term" in RULES[fault.cause].graph_keys for fault in incident.faults if fault.cause in RULES)
+
+
+def _relevance_test(incidents: Sequence[Incident], gaps: Sequence[RangeNs]) -> Callable[[Row], bool]:
+    """Return the test of whether a row can help to explain the incidents or gaps. Others are only in the appendix."""
+    is_about_elections = any(map(_is_about_elections, incidents))
+    is_about_snapshots = any(
+        fault.cause == snapshot_stall.RULE.name for incident in incidents for fault in incident.faults
+    )
+
+    def is_relevant(row: Row) -> bool:
+        if not incidents:
+            return True
+        if row.kind is RowKind.SNAPSHOTS:
+            return is_about_snapshots
+        if row.kind is RowKind.ELECTIONS:
+            return row.is_election or is_about_elections
+        if row.type in DISCONNECTED_TYPES:
+            return any(row.at_ns < until_ns and since_ns < row.until_ns for since_ns, until_ns in gaps)
+        return row.type != "start"
+
+    return is_relevant
+
+
+def _story(
+    timeline: Timeline, within: EventFilter, clock: TimeFormatter, is_relevant: Callable[[Row], bool]
+) -> tuple[list[Row], int]:
     """Return the timeline's grouped rows for *What happened*, oldest first, and how many are left out."""
-    counts = timeline.counts(within, DEFAULT_KINDS - {RowKind.NOTES})  # notes have their own section
+    counts = timeline.counts(within, DEFAULT_KINDS)
     floods = {kind for kind in counts.keys() - {RowKind.OUTAGES, RowKind.FAULTS} if counts[kind] > _MAX_GROUPED}
     queries = (Query(frozenset({kind}), within, is_bundled=True) for kind in counts.keys() - floods)
     rows = [row for query in queries for row in timeline.oldest(query, counts.total())]
@@ -260,7 +297,7 @@ def _story(timeline: Timeline, within: EventFilter, clock: TimeFormatter) -> tup
         rows += wins
         omitted_count -= len(wins)
 
-    groups = group_repeats(rows, clock.zone)
+    groups = group_repeats(filter(is_relevant, rows), clock.zone)
     lines = [group.table_row for group in most_important(groups, MAX_LINES)]
     return lines, omitted_count + len(groups) - len(lines)
 

@@ -202,15 +202,17 @@ class Outage(Struct, frozen=True, gc=False):
             return self
         return replace(self, began_ns=TimeBounds(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
 
-    def among(self, count: int) -> str:
-        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`.
+    def among(self, outages: Sequence["Outage"], unlisted_count: int = 0) -> str:
+        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`; "" if there is no other interruption.
 
         Args:
-            count: The total number of outages, of which this is the longest. For 0 or 1, the result is "".
+            outages: All outages, of which this is the worst. It is only called the longest if all lengths are known.
+            unlisted_count: See `Incident.unlisted_outages`.
         """
+        count = count_interruptions(outages) + unlisted_count
         if count <= 1:
             return ""
-        which = "longest" if self.for_text else "one"
+        which = "one" if any(outage.longest_ns is None for outage in outages) else "longest"
         return f" ({which} of {count} interruptions)"
 
     @property
@@ -754,7 +756,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         outage = self.outage
         if outage is None or outage.ended_ns is None:
             return what, ""
-        among = outage.among(self.outage_count)
+        among = outage.among(self.outages, self.unlisted_outages)
         if not (self.is_logged and outage.is_leaderless):
             return what, outage.phrase + among
 

@@ -55,7 +55,7 @@ CONTEXT_TYPES: Final = frozenset(
 _SAME_TIME_NS: Final = 12 * NS
 """Reports of the same moment can be this far apart: two status periods, and a little more."""
 _TOGETHER_NS: Final = 2 * NS
-_SHORTEST_GAP_NS: Final = 10 * NS
+SHORTEST_GAP_NS: Final = 10 * NS
 _NO_END: Final = 2**62
 
 
@@ -263,7 +263,7 @@ class Context:
 
     def _unrecorded_rows(self) -> Iterator[Row]:
         for gap in self._missing:
-            if gap.lost or gap.reason != NOT_FETCHED or gap.until_ns - gap.since_ns >= _SHORTEST_GAP_NS:
+            if gap.lost or gap.reason != NOT_FETCHED or gap.until_ns - gap.since_ns >= SHORTEST_GAP_NS:
                 reason = as_sentence(f"nothing was recorded: {gap.reason_text}")
                 yield _no_data(gap.since_ns, gap.until_ns, one_line(reason))
 
@@ -276,7 +276,7 @@ class Context:
         explained_periods = _Periods(("", _period(row)) for row in explanations)
         for since_ns, until_ns in spans.items():
             end_ns = until_ns or _NO_END
-            if end_ns - since_ns >= _SHORTEST_GAP_NS and not explained_periods.cover("", (since_ns, end_ns)):
+            if end_ns - since_ns >= SHORTEST_GAP_NS and not explained_periods.cover("", (since_ns, end_ns)):
                 yield self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
 
     def _redundancy_test(

@@ -36,9 +36,8 @@ from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS, EpochNs
 
-NO_DATA_FOR: Final = "No data for"
-_UNSEEN: Final = frozenset({"no_data", "monitor_suspended"})
-_DISCONNECTED: Final = frozenset({"connection_lost", "connection_failed"})
+UNSEEN_TYPES: Final = frozenset({"no_data", "monitor_suspended"})
+DISCONNECTED_TYPES: Final = frozenset({"connection_lost", "connection_failed"})
 _RISE: Final = "latency_rise"
 _SUMMED_UP_NS: Final = 15 * NS
 """A server's percentiles cover its last requests, and so stay high for about this long."""
@@ -83,7 +82,7 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
     outage_row = max(outage_rows, key=lambda row: row.covers(at_ns), default=None)
 
     is_connected = any(observer.connection.phase in RECEIVING for observer in state.observers.values())
-    unseen_types = _UNSEEN if is_connected else _UNSEEN | _DISCONNECTED
+    unseen_types = UNSEEN_TYPES if is_connected else UNSEEN_TYPES | DISCONNECTED_TYPES
     is_unseen = any(row.type in unseen_types for row in rows)
     health = replace(
         ClusterHealth() if is_unseen else recorded,
@@ -95,7 +94,9 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
     health = _with_writes(health, outage_row, at_ns)
 
     is_as_recorded = not outage_row and _lost_ids(members.values()) == _lost_ids(recorded.members.values())
-    sentences = [f"{row.text.removesuffix('.')}." for row in rows if row.type in {*_UNSEEN, *_DISCONNECTED, _RISE}]
+    sentences = [
+        f"{row.text.removesuffix('.')}." for row in rows if row.type in {*UNSEEN_TYPES, *DISCONNECTED_TYPES, _RISE}
+    ]
     sentences.append(_consequence(health, health.tolerance if is_as_recorded else None))
 
     if not troubles:
@@ -105,10 +106,10 @@ def hindsight(state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], lates
         if health.level is Health.HEALTHY and (is_high or recent_faults):
             headline = "Latency was high" if is_high else "The cluster had just recovered"
             health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
-        recent_sentences = (f"{text} until a few seconds earlier." for text in _fault_phrases(recent_faults))
+        recent_sentences = (f"{text} until a few seconds earlier." for text in fault_phrases(recent_faults))
         return Hindsight(replace(health, detail=" ".join([*recent_sentences, *sentences])))
 
-    headline, *other_faults = list(_fault_phrases(faults)) or [health.writes_text.removesuffix(".")]
+    headline, *other_faults = list(fault_phrases(faults)) or [health.writes_text.removesuffix(".")]
     level = _LEVELS.get(max(row.severity for row in troubles), Health.DEGRADED)
     detail = " ".join([f"{text}." for text in other_faults] + sentences)
     health = replace(health, level=level, headline=headline, detail=detail, is_partial=False)
@@ -143,7 +144,8 @@ def _lost_ids(members: Iterable[MemberHealth]) -> set[str]:
     return {member.id for member in members if member.is_lost}
 
 
-def _fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
+def fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
+    """Yield one phrase per cause, in the past tense and without a full stop."""
     for part in parts_by_cause(faults):
         nodes = nodes_of(part)
         first = part[0]
@@ -156,7 +158,7 @@ def _fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
 
 
 def _finding(fault: Fault) -> Finding:
-    (text,) = _fault_phrases([fault])
+    (text,) = fault_phrases([fault])
     label = rule_of([fault]).label if fault.cause in RULES else fault.cause_text
     return Finding(
         nodes=nodes_of([fault]),
@@ -272,11 +274,11 @@ def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]
     headlines = []
 
-    unseen_ns = _time_within([row for row in periods if row.type in _UNSEEN], within)
+    unseen_ns = _time_within([row for row in periods if row.type in UNSEEN_TYPES], within)
     if unseen_ns >= NS:
-        headlines.append(f"{NO_DATA_FOR} {age_text(unseen_ns)}")
+        headlines.append(f"No data for {age_text(unseen_ns)}")
 
-    if disconnections := [row for row in periods if row.type in _DISCONNECTED]:
+    if disconnections := [row for row in periods if row.type in DISCONNECTED_TYPES]:
         down_ns = _time_within(disconnections, within)
         duration = f", for {age_text(down_ns)}" if down_ns >= NS else ""
         headlines.append(f"A connection was down {_times(len(disconnections))}{duration}")

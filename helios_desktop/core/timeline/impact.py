@@ -37,7 +37,8 @@ def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
     if outage is None or incident.is_logged or outage.may_be_over:
         return None
     if outage.ended_ns is not None:
-        return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{outage.among(incident.outage_count)}.")
+        among = outage.among(incident.outages, incident.unlisted_outages)
+        return Statement(state.health.writes_text, f"Earlier, {outage.phrase}{among}.")
 
     votes = state.health.votes
     if votes is None:
@@ -124,7 +125,8 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
     if outage.ended_ns is None:
         return ""
     if incident.outage_count > 1:
-        return f"That was the longest of {incident.outage_count} interruptions."
+        which = "one" if any(other.longest_ns is None for other in incident.outages) else "the longest"
+        return f"That was {which} of {incident.outage_count} interruptions."
     if incident.is_logged:
         return "Writes were stopped for at least that long." if outage.is_leaderless else ""
     if outage.is_refused:

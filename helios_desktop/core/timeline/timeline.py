@@ -320,6 +320,14 @@ class Timeline:
         by_key = {row.incident.key: row.incident for row in self._others if row.incident is not None}
         return sorted(by_key.values(), key=attrgetter("since_ns"))
 
+    def incident_rows(self) -> list[Row]:
+        """Return the faults and outages of all incidents, also the minor ones, oldest first."""
+        return sorted((row for row in self._others if row.incident is not None), key=attrgetter("position"))
+
+    def lacks_events(self) -> bool:
+        """Return whether the file was never analyzed, so that the lack of rows means nothing."""
+        return self._live is None and self._reader is not None and self._reader.lacks_events()
+
     def periods(self) -> list[Row]:
         """Return all faults, outages, gaps, lost connections and rises in latency, in no particular order."""
         left_out = {RowKind.STEPS, RowKind.NOTES}

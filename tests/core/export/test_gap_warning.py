@@ -4,10 +4,12 @@ from datetime import UTC
 
 import pytest
 
+from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.markdown import markdown_header
 from helios_desktop.core.export.meta import ExportMeta, gap_warning
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Gap
+from helios_desktop.core.timeline.row import ALL_KINDS, Query
 from helios_protocol.timestamps import NS
 
 
@@ -37,7 +39,9 @@ def test_many_gaps_are_cut_and_deleted_events_are_counted() -> None:
     gaps = tuple(Gap("n1", "disconnected", second * NS) for second in range(23))
     meta = ExportMeta("Test", (), 0, gaps=gaps, dropped_events=4)
     assert gap_warning(meta, UTC).endswith("lists them all. Retention had deleted 4 older events.")
-    assert markdown_header(meta, UTC).splitlines()[2:-3] == [
+    with EventSource(None).open(Query(ALL_KINDS)) as reader:
+        header = markdown_header(reader, meta, UTC)
+    assert header.splitlines()[5:-3] == [
         "- Range: nothing was recorded",
         "- Filter: all rows",
         "- Gaps:",

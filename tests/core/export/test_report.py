@@ -29,10 +29,10 @@ from tests.support.cancelling import cancelled_if
 from tests.support.etcd.captures import observations as etcd_observations
 from tests.support.etcd.fake_cluster import FakeEtcdCluster, without_metrics
 from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
-from tests.support.reports import Element, record, record_with_a_hole, report, section, sentences
+from tests.support.reports import Element, opening, record, record_with_a_hole, report, section, sentences
 from tests.support.timelines import rows_of
 
-SECTIONS = ["What happened", "Impact on writes", "Evidence", "What to do"]
+SECTIONS = ["What happened", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
 
 
@@ -64,14 +64,13 @@ def stopped(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.slow
 def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
-    assert headings(page) == SECTIONS + APPENDIX
+    assert headings(page) == [*SECTIONS, "Terms", *APPENDIX]
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
     assert page.one("h1").text == "node-1 was probably down for 26 s"
-    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. Resolved."
-    why = "The process of the leader probably ended, or its machine went down."
-    assert page.one("p", class_="why").text == why
-    assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
-    assert sentences(page)[1] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
+    assert opening(page)["At the end"] == "Healthy since 08:00:27; node-2 is leader."
+    assert opening(page)["Cause"].endswith("The process of the leader probably ended, or its machine went down.")
+    assert opening(page)["Impact on writes"] == "Writes may have paused for up to 5.7 s at 08:00:01."
+    assert sentences(page)[0] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
     assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
@@ -84,9 +83,9 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     assert "probably down, 08:00:01.558 to 08:00:27.000" in lanes(page)
     assert "node-1, the leader, was probably down. 26\xa0s" in lanes(page)
     assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
-    chart = page.one("div", class_="chart")
+    chart, _terms = page.all("div", class_="chart")
     assert [element.text for element in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
-    _term, commits = chart.all("div", class_="graph")
+    commits = chart.one("div", class_="graph")
     assert not commits.all("div", class_="stop"), "the pause is only possible"
     assert {bar.attributes["title"] for bar in commits.all("div", class_="hatch")} <= {"no data"}
 
@@ -175,7 +174,7 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
     again = [replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in seen]
     path = record(tmp_path / "two.helios", seen, again)
     page = report(path)
-    assert page.one("h1").text == "Writes were slow; no data for 8 min 49 s"
+    assert page.one("h1").text.endswith("(one of 2 incidents); no data for 8 min 49 s")
     title = re.compile("n3 had a slow disk.* n1 was down")
     assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
@@ -189,16 +188,16 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
 @pytest.mark.slow
 def test_time_zone(stopped: Path) -> None:
     page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
-    assert section(page, "What happened").all("time")[1].text == "13:30:01"
+    assert section(page, "What happened").all("time")[0].text == "13:30:01"
     assert page.one("p", class_="top").text.endswith("13:30:00 to 13:30:36 UTC+05:30")
-    assert page.all("time")[1].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
+    assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
 
 
 def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     page = report(stopped, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
     assert page.one("header").classes() == {"degraded"}
-    assert page.one("h1").text.startswith("node-1 is probably down")
-    assert "Not resolved." in page.one("header").text
+    assert page.one("h1").text.startswith("node-1 was probably down")
+    assert opening(page)["At the end"].startswith("Not resolved at 08:00:20.")
     assert "probably down, 08:00:10.000 to 08:00:20.000" in lanes(page)
 
 
@@ -209,7 +208,7 @@ def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     page = report(record(tmp_path / "quiet.helios", driver.observations))
     assert headings(page) == ["What happened", "What was checked", "What could not be checked", *APPENDIX]
     assert page.one("h1").text == "No incidents"
-    assert page.one("p", class_="reason").text == "node1 is leader, term 1."
+    assert opening(page)["At the end"] == "Healthy; node1 is leader."
     assert [element.text for element in page.all("bdi", class_="line")] == ["cluster"]
 
 
@@ -242,6 +241,7 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     second.live(*THREE)
     play_seconds(second, 30, "node2", 4)
     page = report(record(tmp_path / "runs.helios", driver.observations, second.observations))
+    assert "There is no data for 35 min" in opening(page)["Impact on writes"]
     text = sentences(page)
     assert text == [
         "08:00:00 Recording started. node1 was leader, term 1.",

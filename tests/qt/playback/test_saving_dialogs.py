@@ -224,8 +224,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     dialog.start()
     banner = window.panels.banner
     await until(banner.open_file.isVisible)
-    assert window.view.description is not None
-    assert f"<h1>{window.view.description.title}" in (tmp_path / "report.html").read_text("utf-8")
+    assert "<h1>node1 was not responding" in (tmp_path / "report.html").read_text("utf-8")
     click(banner.open_file)
     assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
     assert banner.text.startswith("Cannot open ")
@@ -261,3 +260,10 @@ async def test_dialog_that_writes_does_not_cancel_a_logout(
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
     assert not isValid(dialog)
     assert not (tmp_path / "endless.html").exists()
+
+
+@pytest.mark.slow
+async def test_report_proposes_the_last_incident(window: MainWindow) -> None:
+    await until(lambda: bool(window.view.periods))
+    choose_action(window.commands["recording.report"])
+    assert chosen_in(dialog_of(window)) == "Around the last incident"

@@ -366,7 +366,7 @@ async def test_suffix_chooses_the_format_and_both_folder_and_format_are_remember
 ) -> None:
     settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
     await save(dialog_of(qtbot, monitor, settings=settings), tmp_path / "a.MD")
-    assert (tmp_path / "a.MD").read_text("utf-8").startswith("# Timeline of")
+    assert (tmp_path / "a.MD").read_text("utf-8").startswith("# ")
     again = dialog_of(qtbot, monitor, settings=settings)
     offered = Path(again.path.text())
     assert offered.parent == tmp_path
