@@ -140,6 +140,9 @@ class NodeDetails(DetailsPage):
         member = health.members.get(node.id) or MemberHealth(node.id)
         state_text = f"{view.state.role_word(member)}." if member.reason is None else member.reason.text
         findings = [finding for finding in health.findings if node.id in finding.nodes]
+        if member.is_lost:
+            # The text of a shared finding tells of each node in turn.
+            findings = [finding for finding in findings if len(finding.nodes) == 1]
         problems = [finding.text for finding in findings if finding.level is not Health.HEALTHY]
         notes = [finding.text for finding in findings if finding.level is Health.HEALTHY]
 

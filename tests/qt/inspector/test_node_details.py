@@ -64,6 +64,22 @@ def test_leader_that_reports_on_no_peer_is_not_quoted(qtbot: QtBot, fake: FakeCl
     assert reports(page)[:-1] == ["node3", "Follower, term 4. Its leader is node1."]
 
 
+def test_summary_of_a_lost_node_is_not_about_another_one(qtbot: QtBot, fake: FakeCluster) -> None:
+    for node in ("node1", "node2", "node3"):
+        fake.phase(node, Phase.LIVE)
+        fake.status(node, leader="node1")
+    for node in ("node2", "node3"):
+        fake.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1)
+    for _period in range(4):
+        fake.wait(5)
+        fake.status("node1", leader="node1")
+        fake.tick()
+
+    summary = page_of(qtbot, fake, "node2").text.plain_text.splitlines()[0]
+    assert summary.startswith("node2 is not responding.")
+    assert "node3" not in summary
+
+
 def test_sections_without_data_are_absent(qtbot: QtBot, fake: FakeCluster) -> None:
     fake.phase("node1", Phase.LIVE)
     fake.status("node1", leader="node1")
