@@ -232,8 +232,11 @@ class _Account:
             return f"{effect}, from {since}; no end was seen."
 
         until = self._time(outage.ended_ns)
+        earliest = self._time(outage.began_ns.earliest)
+        if earliest == until:
+            return f"{effect} at {until}."
         if not outage.has_minimum or since == until:
-            return f"{effect} at {self._time(outage.began_ns.earliest)}."
+            return f"{effect} between {earliest} and {until}."
         if not outage.is_begin_seen:
             since += " or earlier"
         return f"{effect}, from {since} until about {until}."

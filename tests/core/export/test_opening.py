@@ -84,7 +84,7 @@ def test_report_and_markdown_of_two_failures_begin_alike(tmp_path: Path) -> None
     assert texts == {
         "Title": "Writes were stopped for 59 to 67 s",
         IMPACT: "Writes were stopped for 59 to 67 s, from 16:16:31 until about 16:17:33. "
-        "Writes may have paused for up to 16 s at 16:15:51.",
+        "Writes may have paused for up to 16 s between 16:15:51 and 16:16:06.",
         "Cause": "node1 was down, and then node3 too, so there was no quorum.",
         "At the end": "Healthy since 16:17:33; node2 is leader.",
     }

@@ -69,7 +69,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     assert page.one("h1").text == "node-1 was probably down for 26 s"
     assert opening(page)["At the end"] == "Healthy since 08:00:27; node-2 is leader."
     assert opening(page)["Cause"].endswith("The process of the leader probably ended, or its machine went down.")
-    assert opening(page)["Impact on writes"] == "Writes may have paused for up to 5.7 s at 08:00:01."
+    assert opening(page)["Impact on writes"] == "Writes may have paused for up to 5.7 s between 08:00:01 and 08:00:06."
     assert sentences(page)[0] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
