@@ -53,3 +53,13 @@ def test_leader_that_was_replaced_is_no_longer_called_so_when_its_fault_changes(
 
     rows = _rows(SequenceRun(1, SETUP, plan).record().observations)
     assert [row.subject for row in rows] == ["node1, the leader, was partitioned.", "node1 was down."]
+
+
+def test_slow_loops_in_turn_are_silent_once_found_until_the_quorum_is_lost() -> None:
+    def plan(nodes: list[str]) -> list[TrueFault]:
+        crashes = [TrueFault(55 * turn, 55 * turn + 12, "kill", nodes[turn % 2]) for turn in range(8)]
+        return crashes + [TrueFault(440, 480, "kill", node) for node in nodes[:2]]
+
+    alerts = SequenceRun(1, SETUP, plan).record().history().sent()
+    third_restarts_s = 300
+    assert {alert.level for alert in alerts if alert.at > third_restarts_s} == {"critical"}

@@ -29,8 +29,7 @@ def find_loops(facts: Facts, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Find
         first = restarts[0]
         last = restarts[-1]
         interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
-        enough_until_ns = restarts[-needed].at_ns + CRASH_LOOP_NS
-        lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS, enough_until_ns - last.at_ns)
+        lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS)
 
         is_down_again = member.is_lost and (member.since_ns or facts.now_ns) - last.at_ns <= RESTART_PAUSE_NS
         if is_down_again or facts.now_ns - last.at_ns < lingers_ns:
@@ -50,7 +49,11 @@ def find_loops(facts: Facts, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Find
 
 def recent_restarts(facts: Facts, node: str) -> list[MemberChange]:
     """Return the restarts within `CRASH_LOOP_NS` since the member last kept running, oldest first."""
-    restarts = changes(facts, "restarted", CRASH_LOOP_NS, node)
+    # The period stands still while the next restart is expected. Otherwise, a slow loop would end before each crash.
+    latest = changes(facts, "restarted", RESTART_PAUSE_NS, node)
+    waited_ns = facts.now_ns - latest[-1].at_ns if latest else 0
+    restarts = changes(facts, "restarted", CRASH_LOOP_NS + waited_ns, node)
+
     for index in range(len(restarts) - 1, 0, -1):
         if restarts[index].after_ns - restarts[index - 1].at_ns > RESTART_PAUSE_NS:
             return restarts[index:]
