@@ -120,6 +120,8 @@ class Context:
 
         self._events: dict[int, tuple[Row, Fact]] = {}
         self._reported_wins: dict[int, Row] = {}
+        # A node that is cut off raises its term for days, so these are kept out of the many passes over `_events`.
+        self._new_terms: dict[int, tuple[Row, TermChange]] = {}
         self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # with the number of the last event
 
         # These come from the finished runs.
@@ -151,6 +153,8 @@ class Context:
                 final_row = None if body.is_closed else self._final_rows.get(body.key)
                 rows = rows_of_incident(final_row or incident_row(body, event.at_ns))
                 self._incidents[body.key] = number, list(rows)
+        elif isinstance(body, TermChange):
+            self._new_terms[number] = event_row(number, event), body
         elif event.type in CONTEXT_TYPES:
             row = event_row(number, event)
             if was_leader_already(event):
@@ -188,7 +192,7 @@ class Context:
 
     def keep(self, is_kept: Callable[[int], bool]) -> None:
         """Forget each event for whose number `is_kept` returns False."""
-        for by_number in (self._events, self._reported_wins):
+        for by_number in (self._events, self._reported_wins, self._new_terms):
             for number in [number for number in by_number if not is_kept(number)]:
                 del by_number[number]
                 self._settled_for = None
@@ -259,6 +263,7 @@ class Context:
         for row, body in events:
             if row.key not in replacements:
                 yield replace(row, kind=RowKind.STEPS) if is_redundant(row, body) else row
+        yield from (row for row, _change in self._new_terms.values() if row.key not in replacements)
         yield from replacements.values()
 
     def _unrecorded_rows(self) -> Iterator[Row]:
@@ -322,19 +327,21 @@ class Context:
         """Return one row per series of new terms, unless it ends with a known leader. A follower may not name it."""
         wins = [*self._reported_wins.values(), *(row for row, body in events if isinstance(body, LeaderChange))]
         won_terms = {row.term for row in wins}
-        wins_without_term = _Periods(("", _period(row)) for row in wins if row.term is None)
+        if None in won_terms:
+            wins_without_term = _Periods(("", _period(row)) for row in wins if row.term is None)
+            rises = self._new_terms.values()
+            won_terms |= {change.new_term for row, change in rises if wins_without_term.cover("", _period(row))}
 
         elections: list[list[tuple[Row, TermChange]]] = []
         open_until_ns = 0
-        for row, body in events:
-            if not isinstance(body, TermChange):
-                continue
+        for number in sorted(self._new_terms):
+            row, change = self._new_terms[number]
             if row.at_ns >= open_until_ns:
                 elections.append([])
-            elections[-1].append((row, body))
+            elections[-1].append(self._new_terms[number])
             open_until_ns = row.at_ns + ELECTION_PAUSE_NS
 
-            if body.new_term in won_terms or wins_without_term.cover("", _period(row)):
+            if change.new_term in won_terms:
                 elections.pop()
                 open_until_ns = 0
         return map(_election_row, elections)
