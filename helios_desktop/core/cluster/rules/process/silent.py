@@ -56,9 +56,7 @@ RULE = Rule(
         _IS_RUNNING,
         Step("If a member is running, check its gateway and the network to it.", command="ping -c 3 {host}"),
     ),
-    review=(
-        Step("Check whether the member or only its gateway was down at {at}.", "", ON_HOST + "journalctl {period}"),
-    ),
+    review=(Step("Check whether {node} or only its gateway was down at {at}.", "", ON_HOST + "journalctl {period}"),),
     variants={
         "without_status": Variant(
             "the gateway{pl} of {who} answered, but sent errors in place of {its} status",
