@@ -57,6 +57,11 @@ class Opening(NamedTuple):
     paragraphs: dict[str, str]
 
 
+_NOT_ANALYZED: Final = Opening(
+    "The recording was not analyzed", {"Impact on writes": "Unknown. To find out, run the command with --reanalyze."}
+)
+
+
 def opening_of(
     timeline: Timeline,
     states: Sequence[ClusterState],
@@ -73,6 +78,9 @@ def opening_of(
         zone: The time zone; None for local time.
         about: The `Incident.key` of the incident that gives the title; None for the most important one.
     """
+    if timeline.lacks_events():
+        return _NOT_ANALYZED
+
     account = _Account(timeline, states, span, zone, about)
     sentences = {
         "Impact on writes": account.impact(),
@@ -84,10 +92,11 @@ def opening_of(
     return Opening(account.title(), {label: text for label, text in paragraphs.items() if text})
 
 
-def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity]:
+def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, bool]:
     """Return a sort key that ranks incidents by the danger to the data, then by their worst outage and severity."""
     weight = max((outage.weight for outage in incident.outages if outage.is_harmful), default=(False, -1))
-    return max(map(_danger, incident.faults)), weight, incident.severity
+    was_down = any(fault.is_proved_stop for fault in incident.faults)  # if found afterwards, that is only a notice
+    return max(map(_danger, incident.faults)), weight, incident.severity, was_down
 
 
 def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
@@ -127,7 +136,7 @@ class _Account:
 
         periods = timeline.periods()
         self._gaps = times_without_data(periods, states, span)
-        self._doubts = ["The recording was not analyzed"] if timeline.lacks_events() else doubts(periods, self._within)
+        self._doubts = doubts(periods, self._within)
         self._notes = timeline.notes()
 
         times_ns = [*span, *(row.at_ns for row in self._rows), *(row.until_ns for row in self._rows)]
@@ -256,7 +265,13 @@ class _Account:
             limit = f"; these {_MAX_LISTED} mattered most" if len(self._incidents) > _MAX_LISTED else ""
             yield f"There were {count_text(len(self._incidents))} incidents{limit}."
             for incident in sorted(self._incidents[:_MAX_LISTED], key=attrgetter("since_ns")):
-                yield f"{self._time(incident.since_ns)}: {self._lost_quorum(incident) or _faults_text(incident)}"
+                yield f"{self._period(incident)}: {self._lost_quorum(incident) or _faults_text(incident)}"
+
+    def _period(self, incident: Incident) -> str:
+        """Return when an incident was observed. Its start alone would misdate a later fault that is named first."""
+        since = self._time(incident.since_ns)
+        until = self._time(max(row.until_ns for row in self._rows_of(incident)))
+        return since if since == until else f"{since} to {until}"
 
     def _lost_quorum(self, incident: Incident) -> str:
         """Return how the faults cost the quorum; "" unless that explains the incident's worst outage."""

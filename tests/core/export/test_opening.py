@@ -103,7 +103,12 @@ def test_many_interruptions_are_summed_up() -> None:
     assert texts[IMPACT].endswith(
         "2 more interruptions lasted 25 to 29 s in all. 1 more possible interruption lasted up to 2.0 s."
     )
-    assert texts["Cause"].startswith("There were 6 incidents; these 3 mattered most. 08:02:30: node2 was down")
+    assert texts["Cause"].startswith("There were 6 incidents; these 3 mattered most. 08:02:30 to 08:03:15: node2")
+
+
+def test_node_that_was_down_matters_more_than_a_change_of_the_same_severity() -> None:
+    texts = live_opening(incident("membership_change", "node3", 100, 110), incident("stopped", "node2", 200, 230))
+    assert texts["Title"].startswith("node2 was down")
 
 
 def test_no_outage_is_the_longest_while_another_lasts() -> None:
