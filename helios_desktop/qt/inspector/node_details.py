@@ -138,7 +138,9 @@ class NodeDetails(DetailsPage):
         view = self._view
         health = view.health
         member = health.members.get(node.id) or MemberHealth(node.id)
-        state_text = f"{view.state.role_word(member)}." if member.reason is None else member.reason.text
+        # At a past time, only the reason for a loss is worded in hindsight. Others are in the present tense.
+        reason = member.reason if view.past is None or member.is_lost else None
+        state_text = f"{view.state.role_word(member)}." if reason is None else reason.text
         findings = [finding for finding in health.findings if node.id in finding.nodes]
         if member.is_lost:
             # The text of a shared finding tells of each node in turn.

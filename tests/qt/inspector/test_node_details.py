@@ -252,3 +252,28 @@ def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: 
 
 def test_node_that_is_no_member_says_so(qtbot: QtBot, live: FakeCluster) -> None:
     assert page_of(qtbot, live, "node4").text.plain_text.strip() == "node4 is not in the cluster at this time."
+
+
+def test_node_that_is_back_has_no_advice_while_its_incident_lasts(qtbot: QtBot, fake: FakeCluster) -> None:
+    nodes = ("node1", "node2", "node3")
+    for node in nodes:
+        fake.phase(node, Phase.LIVE)
+    for period, count in enumerate([3, 3, 1, 1, 1, 1, 1, 2, 2, 2, 2]):
+        fake.wait(5)
+        for node in nodes[:count]:
+            fake.status(node, leader="node1", term=4, commit=5_000 + period)
+        fake.tick()
+
+    assert "What to do" in page_of(qtbot, fake, "node3").text.plain_text
+    assert "What to do" not in page_of(qtbot, fake, "node2").text.plain_text
+
+
+def test_past_time_has_no_verdict_in_the_present_tense(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+    view = view_of(cluster.fake)
+    page = NodeDetails(view, strict_tasks())
+    qtbot.addWidget(page)
+    page.show()
+    view.show_periods(())
+    view.navigator.pause()
+    view.navigator.open_node("node-1")
+    assert page.text.plain_text.startswith("Follower.")
