@@ -182,3 +182,19 @@ def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched
         driver.wait(5)
     assert driver.state.health.leader is None
     assert driver.state.health.writes == Writes.IDLE
+
+
+def test_leader_that_commits_nothing_is_not_said_to_lack_a_leader() -> None:
+    driver = FoldDriver("node1")
+    for log_end in range(100, 108):
+        indices = {"last_log": log_end, "commit_index": 100, "applied_index": 100}
+        driver.real_status("node1", "Leader", indices=indices, peers=[{"id": node} for node in THREE[1:]])
+        driver.wait(STATUS_PERIOD_S)
+    assert driver.state.health.headline == "node1 has stopped committing"
+
+
+def test_members_that_are_blocked_like_their_leader_are_named() -> None:
+    cluster = FakeEtcdCluster()
+    cluster.change("abc", applies=False, pending=5)
+    cluster.run(10)
+    assert cluster.state.health.detail.endswith("The same goes for b and c.")
