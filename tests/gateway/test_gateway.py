@@ -14,7 +14,6 @@ import pytest
 
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.admission.connections import Port, PortError
-from helios_system.portable import IS_WINDOWS
 from tests.support.etcd.cluster import free_port
 from tests.support.gateway import next_of, serving
 from tests.support.systems import bare_environment, posix_processes
@@ -59,7 +58,6 @@ async def test_each_running_node_has_a_port() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(IS_WINDOWS, reason="there, asyncio leaves such a socket to the garbage collector")
 @pytest.mark.parametrize("iterations", range(5))
 async def test_connection_that_arrives_while_the_port_closes_is_closed(iterations: int) -> None:
     async with serving() as served:
@@ -197,6 +195,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
 
 
 @pytest.mark.slow
+@posix_processes
 async def test_closed_standard_output_does_not_stop_the_command() -> None:
     port = free_port()
     reading, writing = os.pipe()

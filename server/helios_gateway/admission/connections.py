@@ -10,6 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from typing import Final, cast
 
@@ -24,6 +25,7 @@ from helios_gateway.admission.rates import Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from helios_system.portable import IS_WINDOWS
+from helios_system.sockets import accept
 from helios_system.tasks import Tasks, keep_running
 
 _LINGER_S: Final = 1.0
@@ -68,14 +70,15 @@ class Connections:
         """Return the number of open connections."""
         return len(self._addresses)
 
-    def factory(self, server: web.Server, *, is_admitted: bool = False) -> Callable[[], asyncio.Protocol]:
-        """Return a protocol factory for `create_server`.
+    def factory(self, server: web.Server, host: str, *, is_admitted: bool = False) -> Callable[[], asyncio.Protocol]:
+        """Return the protocol factory for an accepted connection.
 
         Args:
             server: The aiohttp server that handles the requests.
-            is_admitted: Whether the connections have already passed the limits, in `begin_handshake`.
+            host: The client's IP address.
+            is_admitted: Whether the connection has already passed the limits, in `begin_handshake`.
         """
-        return lambda: _NewConnection(lambda transport: self._accept(server, transport, is_admitted=is_admitted))
+        return lambda: _NewConnection(partial(self._accept, server, rate_key(host), is_admitted=is_admitted))
 
     def begin_handshake(self, host: str) -> bool:
         """Count a new TLS connection from the IP address `host`, if it is within the limits.
@@ -103,9 +106,8 @@ class Connections:
         for connection in tuple(self._lingering):
             connection.abort()
 
-    def _accept(self, server: web.Server, transport: asyncio.Transport, *, is_admitted: bool) -> None:
+    def _accept(self, server: web.Server, address: str, transport: asyncio.Transport, *, is_admitted: bool) -> None:
         """Assign the protocol of a new connection: HTTP, or a rejection."""
-        address = rate_key(_host_of(transport))
         rejection = None if is_admitted else self._check_limits(address)
         protocol: asyncio.Protocol
         if rejection is not None:
@@ -175,7 +177,7 @@ def _retry_later(status: int, message: str, wait_s: float) -> bytes:
 
 
 class _NewConnection(asyncio.Protocol):
-    """A new connection, until its address is known."""
+    """A new connection, until it has a transport."""
 
     def __init__(self, accept: Callable[[asyncio.Transport], None]) -> None:
         self._accept = accept
@@ -202,13 +204,8 @@ class _RejectedConnection(asyncio.Protocol):
         if len(self._lingering) >= self._max_lingering or not self._transport.can_write_eof():
             self._transport.close()
             return
-        try:
-            # If the socket were closed with unread data, the system would reset it, and the response would be lost.
-            self._transport.write_eof()
-        except OSError:
-            # The client has disconnected.
-            self._transport.abort()
-            return
+        # If the socket were closed with unread data, the system would reset it, and the response would be lost.
+        self._transport.write_eof()
         self._lingering.add(self)
         self._timer = asyncio.get_running_loop().call_later(_LINGER_S, self.abort)
 
@@ -224,12 +221,6 @@ class _RejectedConnection(asyncio.Protocol):
             self._transport.abort()
 
 
-def _host_of(transport: asyncio.BaseTransport) -> str:
-    peer = transport.get_extra_info("peername")
-    # None if the client has already disconnected.
-    return str(peer[0]) if peer else ""
-
-
 def _raw_response(status: int, message: str, fields: str = "") -> bytes:
     """Return a response like that of `http_protocol.text`, for a connection without a request."""
     return (
@@ -239,59 +230,62 @@ def _raw_response(status: int, message: str, fields: str = "") -> bytes:
     ).encode()
 
 
-class TlsAcceptor:
-    """Accepts TLS connections on one port, and counts them against the limits before the handshake.
+class _Acceptor:
+    """Accepts the connections of one port.
 
-    asyncio's own server reports a connection only after its handshake, and would hold any number until then.
+    asyncio's own server reports a TLS connection only after its handshake, and would hold any number until then.
 
     Args:
         connections: Applies the limits. A handshake has the time limit of a request header.
-        protocol: Creates the protocol that takes over after the handshake.
-        tls: The server's context.
+        server: Handles the requests.
+        tls: The server's context; None serves unencrypted HTTP.
     """
 
-    def __init__(self, connections: Connections, protocol: Callable[[], asyncio.Protocol], tls: ssl.SSLContext) -> None:
+    def __init__(self, connections: Connections, server: web.Server, tls: ssl.SSLContext | None) -> None:
         self._connections = connections
-        self._protocol = protocol
+        self._server = server
         self._tls = tls
         self._tasks = Tasks()
 
     async def serve(self, listener: socket.socket) -> None:
-        """Accept connections until cancelled. Then abort unfinished handshakes and close the listener."""
+        """Accept connections until cancelled. Then abort unfinished handshakes."""
         try:
             await keep_running(lambda: self._accept(listener), "accepting connections")
         finally:
-            _stop_listening(listener)
-            listener.close()
             await self._tasks.close()
 
     async def _accept(self, listener: socket.socket) -> None:
-        loop = asyncio.get_running_loop()
         while True:
             try:
-                client, peer = await loop.sock_accept(listener)
-            except ConnectionAbortedError:
-                # This client has disconnected, but others may be waiting.
-                continue
+                for _ in range(self._connections.surplus):
+                    client, host = await accept(listener)
+                    self._start_connection(client, host)
             except OSError as error:
                 _log.warning("cannot accept connections: %s", error.strerror)
                 await asyncio.sleep(_ACCEPT_RETRY_S)
-                continue
-            self._start_handshake(client, str(peer[0]))
-            await asyncio.sleep(0)  # `sock_accept` does not yield while clients wait, so a flood would stop all else
+            await asyncio.sleep(0)  # `accept` does not yield while clients wait, so a flood would stop all else
 
-    def _start_handshake(self, client: socket.socket, host: str) -> None:
-        if not self._connections.begin_handshake(host):
+    def _start_connection(self, client: socket.socket, host: str) -> None:
+        if self._tls is None:
+            self._tasks.start(self._connect(client, host))
+        elif self._connections.begin_handshake(host):
+            task = self._tasks.start(self._handshake(client, host))
+            task.add_done_callback(lambda _task: self._connections.end_handshake(host))
+        else:
             client.close()
-            return
-        task = self._tasks.start(self._handshake(client))
-        task.add_done_callback(lambda _task: self._connections.end_handshake(host))
 
-    async def _handshake(self, client: socket.socket) -> None:
+    async def _connect(self, client: socket.socket, host: str) -> None:
+        protocol = self._connections.factory(self._server, host)
+        # A client that disconnects is not an error of the gateway.
+        with suppress(OSError):
+            await asyncio.get_running_loop().connect_accepted_socket(protocol, client)
+
+    async def _handshake(self, client: socket.socket, host: str) -> None:
+        protocol = self._connections.factory(self._server, host, is_admitted=True)
         # A client that does not use TLS, or disconnects, is not an error of the gateway.
         with suppress(OSError):
             await asyncio.get_running_loop().connect_accepted_socket(
-                self._protocol,
+                protocol,
                 client,
                 ssl=self._tls,
                 ssl_handshake_timeout=self._connections.limits.header_s,
@@ -326,7 +320,6 @@ class Port:
         self._connections = connections
         self._tls = tls
         self._runner: web.AppRunner | None = None
-        self._server: asyncio.Server | None = None
         self._accepting: asyncio.Task[None] | None = None
 
     @property
@@ -341,55 +334,30 @@ class Port:
         Raises:
             PortError: The port cannot be opened, for example because it is in use.
         """
-        if self._server is not None or self._accepting is not None:
+        if self._accepting is not None:
             return
         listener = _listen(self.host, self.number)
         runner = web.AppRunner(self._app, handle_signals=False, shutdown_timeout=0.25)
         try:
             await runner.setup()
-            await self._accept(listener, cast("web.Server", runner.server))  # `setup` created it
         except BaseException:
             listener.close()
             raise
         self._runner = runner
-
-    async def _accept(self, listener: socket.socket, server: web.Server) -> None:
-        self._listener = listener
         self.number = listener.getsockname()[1]
-        loop = asyncio.get_running_loop()
-        connections = self._connections
-        if self._tls is None:
-            self._server = await loop.create_server(
-                connections.factory(server), sock=listener, backlog=connections.surplus
-            )
-            # WORKAROUND(Python 3.11): asyncio uses one value for the backlog and the accepts per iteration.
-            # Remove this call when they can be set separately.
-            listener.listen(_BACKLOG)
-            return
 
-        factory = connections.factory(server, is_admitted=True)
-        handshakes = TlsAcceptor(connections, factory, self._tls)
-        self._accepting = Tasks().start(handshakes.serve(listener), "accept")
+        server = cast("web.Server", runner.server)  # `setup` created it
+        acceptor = _Acceptor(self._connections, server, self._tls)
+        self._accepting = Tasks().start(acceptor.serve(listener), "accept")
+        self._accepting.add_done_callback(lambda _task: _stop_listening(listener))
 
     async def close(self) -> None:
         """Stop listening, and close all connections within half a second."""
-        server = self._server
-        self._server = None
         accepting = self._accepting
         self._accepting = None
         runner = self._runner
         self._runner = None
 
-        if server is not None:
-            # WORKAROUND(Python 3.11): asyncio leaks a connection that it has accepted, but not yet attached to the
-            # server. Remove this pause when https://github.com/python/cpython/issues/109564 is fixed.
-            with suppress(NotImplementedError):  # the loop of Windows has no readers
-                asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
-            try:
-                await asyncio.sleep(0)
-            finally:
-                _stop_listening(self._listener)
-                server.close()
         if accepting is not None:
             accepting.cancel()
             await asyncio.wait({accepting})
@@ -418,8 +386,8 @@ def _listen(host: str, port: int) -> socket.socket:
 
 
 def _stop_listening(listener: socket.socket) -> None:
-    """Free the port even if a forked process has inherited the socket. Only Linux can do that."""
-    with suppress(OSError):
+    """Close the listener. On Linux, that frees the port even if a forked process has inherited the socket."""
+    with listener, suppress(OSError):
         listener.shutdown(socket.SHUT_RDWR)
 
 

@@ -157,20 +157,18 @@ async def test_tls_client_that_disconnects_before_accept_blocks_no_others(
     secure: Secure, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Simulates macOS and the BSDs; Linux returns the dead connection."""
-    loop = asyncio.get_running_loop()
-    accept, gone = loop.sock_accept, 3
+    accept = socket.socket.accept
+    gone = 3
 
-    async def accept_after_some(listener: socket.socket) -> tuple[socket.socket, Any]:
+    def accept_after_some(listener: socket.socket) -> tuple[socket.socket, Any]:
         nonlocal gone
         if gone:
             gone -= 1
             raise ConnectionAbortedError(errno.ECONNABORTED, "Software caused connection abort")
-        return await accept(listener)
+        return accept(listener)
 
-    monkeypatch.setattr(loop, "sock_accept", accept_after_some)
-    # The pending call accepts the first one.
-    for _ in range(2):
-        await secure.serial_shown()
+    monkeypatch.setattr(socket.socket, "accept", accept_after_some)
+    await secure.serial_shown()
     assert gone == 0
     assert caplog.messages == []
 

@@ -10,7 +10,6 @@ import pytest
 from msgspec.structs import replace
 
 from helios_gateway.admission.limits import Limits
-from helios_system.portable import IS_WINDOWS
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
 from tests.support.gateway import SLOW, serving
 from tests.support.systems import loopback_addresses
@@ -96,17 +95,18 @@ async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.
     assert logged(caplog, "127.0.0.1: too many new connections") == 1
 
 
-@pytest.mark.skipif(IS_WINDOWS, reason="asyncio for Windows closes the port then; see docs/how-to/install.md")
 @pytest.mark.parametrize("is_reset", [True, False])
 @pytest.mark.parametrize("limits", [replace(SLOW, connects_per_s=SELDOM_PER_S, connects_burst=2), SLOW])
 async def test_client_that_disconnects_before_accept_leaves_nothing(
     caplog: pytest.LogCaptureFixture, limits: Limits, *, is_reset: bool
 ) -> None:
     async with serving(limits=limits) as served:
+        port = served.gateway.ports["node1"].number
         async with witness(served):
             for _ in range(50):
-                with socket.create_connection(("127.0.0.1", served.gateway.ports["node1"].number)) as gone:
+                with socket.create_connection(("127.0.0.1", port)) as gone:
                     gone.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", is_reset, 0))
+        assert (await raw(port, ASK)).startswith(b"HTTP/1.1 "), "the port is still open"
         await until(lambda: len(served.gateway.client_limits.connections) <= 1)
     assert not [record for record in caplog.records if record.levelno >= logging.ERROR]
 

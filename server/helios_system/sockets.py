@@ -1,0 +1,65 @@
+"""TCP sockets that behave alike on the event loops of all systems, also if the peer resets a connection."""
+
+import asyncio
+import socket
+from contextlib import suppress
+from typing import Any, Final
+
+from helios_system.portable import IS_WINDOWS
+
+_ACCEPT_POLL_S: Final = 0.025
+
+
+# WORKAROUND(Python 3.11): on Windows, asyncio shuts a socket down before it closes it. After a reset that fails, so it
+# logs a traceback and leaves the socket open. Remove this class when asyncio ignores that error.
+class _Socket(socket.socket):
+    def shutdown(self, how: int, /) -> None:
+        """Shut the connection down, unless it has ended already."""
+        with suppress(OSError):
+            super().shutdown(how)
+
+
+def client_socket(address_info: tuple[int, int, int, str, Any]) -> socket.socket:
+    """Return a new socket for one result of `getaddrinfo`. This is a `socket_factory` for aiohttp."""
+    family, kind, protocol, _name, _address = address_info
+    return _Socket(family, kind, protocol)
+
+
+# WORKAROUND(Python 3.11): on Windows, if a client resets its connection before it is accepted, `create_server` closes
+# the port, and `sock_accept` logs a traceback.
+# Replace this function with `sock_accept` when https://github.com/python/cpython/issues/93821 is fixed.
+async def accept(listener: socket.socket) -> tuple[socket.socket, str]:
+    """Wait for a client of a non-blocking listener. If one waits already, no other task runs meanwhile.
+
+    Returns:
+        The non-blocking connection, and the client's IP address.
+
+    Raises:
+        OSError: The system cannot accept connections, for example because too many files are open.
+    """
+    while True:
+        try:
+            accepted, (host, *_port) = listener.accept()
+        except BlockingIOError:
+            await _wait_for_client(listener)
+        except ConnectionError:
+            continue  # this client has disconnected, but others may be waiting
+        else:
+            connection = _Socket(accepted.family, accepted.type, accepted.proto, accepted.detach())
+            connection.setblocking(False)
+            return connection, host
+
+
+async def _wait_for_client(listener: socket.socket) -> None:
+    if IS_WINDOWS:
+        # Its loop cannot watch a socket. A selector loop could, but it starts no commands, and holds only 512 sockets.
+        await asyncio.sleep(_ACCEPT_POLL_S)
+        return
+
+    loop = asyncio.get_running_loop()
+    has_client = asyncio.Event()
+    loop.add_reader(listener.fileno(), has_client.set)
+    try:
+        await has_client.wait()
+    finally:
+        loop.remove_reader(listener.fileno())
