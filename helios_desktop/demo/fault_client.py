@@ -12,6 +12,7 @@ from helios_gateway.http.rest import FAULTS_PATH
 from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, LoginRequest
 from helios_protocol.json_codec import decode_as, encode
 from helios_protocol.messages import Malformed
+from helios_system.sockets import client_socket
 
 FAULT_TIMEOUT_S: Final = 5.0
 
@@ -39,8 +40,10 @@ class DemoClient:
         Raises:
             DemoError: The gateway is unreachable, or has rejected the fault. The text is a message for the user.
         """
+        connector = aiohttp.TCPConnector(socket_factory=client_socket)
+        timeout = aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)
         try:
-            async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)) as http:
+            async with aiohttp.ClientSession(connector=connector, timeout=timeout) as http:
                 if not self._token:
                     await self._log_in(http)
                 status, text = await self._post(http, fault)

@@ -15,6 +15,9 @@ IS_WINDOWS: Final = sys.platform == "win32"
 IS_MACOS: Final = sys.platform == "darwin"
 IS_LINUX: Final = sys.platform == "linux"
 
+NO_CONSOLE_WINDOW: Final = 0x0800_0000 if IS_WINDOWS else 0
+"""Without these `creationflags` (CREATE_NO_WINDOW), Windows opens a console for a command that the app starts."""
+
 
 def elapsed_ns() -> int:
     """Return monotonic nanoseconds that keep counting while the machine sleeps. Only differences are meaningful.

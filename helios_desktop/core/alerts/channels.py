@@ -29,8 +29,9 @@ from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
 from helios_protocol.timestamps import NS, EpochNs, format_timestamp
-from helios_system.portable import split_command, system_reason
+from helios_system.portable import NO_CONSOLE_WINDOW, split_command, system_reason
 from helios_system.root import UntrustedError, check_trusted
+from helios_system.sockets import client_socket
 from helios_system.tasks import error_name
 from helios_system.timeouts import patient_timeout, wait_at_most
 
@@ -273,9 +274,10 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     proxy = None
     try:
         proxy = proxy_of(address)
+        connector = aiohttp.TCPConnector(socket_factory=client_socket)
         async with (
             patient_timeout(_WEBHOOK_TIMEOUT_S),
-            aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http,
+            aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar()) as http,
             http.post(
                 url,
                 data=body,
@@ -363,7 +365,11 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
         if program_path := shutil.which(program):
             check_trusted(Path(program_path))
         transport, process = await asyncio.get_running_loop().subprocess_exec(
-            _CommandProtocol, *arguments, stderr=STDOUT, env={**os.environ, **environment}
+            _CommandProtocol,
+            *arguments,
+            stderr=STDOUT,
+            env={**os.environ, **environment},
+            creationflags=NO_CONSOLE_WINDOW,
         )
     except UntrustedError as error:
         raise DeliveryError(

@@ -25,6 +25,7 @@ from helios_desktop.core.sources.net.proxies import Proxy, proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.version import PROGRAM, program_version
+from helios_system.sockets import client_socket
 
 CONNECT_TIMEOUT_S: Final = 10.0
 _MAX_COOKIES: Final = 20
@@ -62,10 +63,10 @@ class HttpClient:
         if address.server_name != address.host:
             headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
 
-        def open_session(**limits: Any) -> aiohttp.ClientSession:
+        def open_session(**connector_options: Any) -> aiohttp.ClientSession:
             return aiohttp.ClientSession(
                 # An idle connection may be dead, and a name may resolve to another address next time.
-                connector=aiohttp.TCPConnector(force_close=True, use_dns_cache=False, **limits),
+                connector=aiohttp.TCPConnector(force_close=True, use_dns_cache=False, **connector_options),
                 cookie_jar=self._cookies,
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
                 headers=headers,
@@ -74,7 +75,7 @@ class HttpClient:
                 trace_configs=[trace],
             )
 
-        self._anywhere = open_session()
+        self._anywhere = open_session(socket_factory=client_socket)
         # It has its own connections, so that a secret never reuses one that was opened without the check.
         self._loopback_only = None
         if not (address.is_encrypted or endpoint.allows_plain_text):
@@ -238,10 +239,10 @@ class _LoopbackResolver(aiohttp.ThreadedResolver):
 
 def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
     """Return a socket for an address of this machine, or raise `CallError`. aiohttp does not resolve IP addresses."""
-    family, kind, protocol, _name, (host, *_rest) = address_info
+    _family, _kind, _protocol, _name, (host, *_rest) = address_info
     if not Address("http", host, 0).is_loopback:
         raise CallError(Failure(Cause.PLAIN_TEXT, host))
-    return socket.socket(family, kind, protocol)
+    return client_socket(address_info)
 
 
 async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:

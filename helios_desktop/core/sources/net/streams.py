@@ -20,6 +20,7 @@ from helios_desktop.core.sources.net.proxies import Proxy, proxy_of
 from helios_desktop.core.sources.net.tls import SYSTEM_TLS
 from helios_desktop.core.sources.net.x509 import X509, read_der
 from helios_system.portable import IS_WINDOWS
+from helios_system.sockets import client_socket
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
 """After this time, the next IP address of a name is tried in parallel, as in aiohttp."""
@@ -117,8 +118,8 @@ async def _connect(
     loop = asyncio.get_running_loop()
     options = _tls_options(server_name) if tls else {}
     if not address.is_socket:
-        where = await _destination(address)
-        transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, **options, **where)
+        connection = await _connect_socket(address)
+        transport, _protocol = await loop.create_connection(lambda: protocol, sock=connection, ssl=tls, **options)
         return transport
     if IS_WINDOWS:
         raise OSError("unix sockets are not supported on Windows")
@@ -138,14 +139,14 @@ def _tls_options(server_name: str) -> dict[str, Any]:
     return {"server_hostname": server_name, "ssl_shutdown_timeout": sys.float_info.min}
 
 
-async def _destination(address: Address) -> dict[str, Any]:
-    """Return the arguments of `create_connection`: an IP address, or a socket that is connected to one of a name's."""
+async def _connect_socket(address: Address) -> socket.socket:
+    """Return a socket that is connected to one of the host's IP addresses. They are tried as aiohttp does."""
     if _IP_ADDRESS.fullmatch(address.host):
-        return {"host": address.host, "port": address.port}
-    # WORKAROUND(uvloop 0.24): the gateway's loop cannot try several addresses in parallel, so this does it as aiohttp
-    # does. Remove it when uvloop's `create_connection` accepts `happy_eyeballs_delay`.
-    address_infos = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
-    return {"sock": await start_connection(address_infos, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S)}
+        # This asks no name server, so it needs no thread.
+        infos = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
+    else:
+        infos = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+    return await start_connection(infos, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S, socket_factory=client_socket)
 
 
 async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:

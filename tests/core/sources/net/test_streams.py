@@ -1,10 +1,12 @@
-"""A stream that nobody waits for any more."""
+"""A stream that nobody waits for any more, and one that the server resets."""
 
 import asyncio
 import socket
 import ssl
+import struct
 import threading
 from collections.abc import Iterator
+from unittest.mock import Mock
 
 import pytest
 import trustme
@@ -12,6 +14,7 @@ import trustme
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.streams import Receiver, open_stream
 from tests.support.trust import server_tls
+from tests.support.waiting import until
 
 AUTHORITY = trustme.CA()
 
@@ -48,3 +51,18 @@ async def test_stream_that_is_cancelled_as_its_handshake_ends_is_closed_at_once(
     for _turn in range(5):
         await asyncio.sleep(0)
     assert receiver.is_lost
+
+
+async def test_reset_by_the_server_is_no_internal_error(
+    caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The loop of Windows then shuts the socket down. That fails on Windows itself, but not under Wine."""
+    monkeypatch.setattr(socket.socket, "shutdown", Mock(side_effect=ConnectionResetError))
+    receiver = Receiver()
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        transport = await open_stream(Address("http", *listener.getsockname()), receiver, None, "")
+        transport.write_eof()  # this does so on all systems
+        with listener.accept()[0] as connection:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+    await until(lambda: receiver.is_lost)
+    assert caplog.messages == []
