@@ -1,22 +1,21 @@
 # PyInstaller: both programs in one folder, with all that they need except system libraries.
-# Called by make-packages.sh, in an environment with the built wheel, without test dependencies.
-#
-# The parts for Windows and macOS are written from the documentation of PyInstaller, and are untested.
+# Called by make-packages.sh and windows/make-installer.sh, in an environment with the built wheel, without test
+# dependencies.
 
 import sys
+from importlib.metadata import version
 from itertools import chain
 from pathlib import Path
 
 from PyInstaller.building.api import COLLECT, EXE, PYZ
 from PyInstaller.building.build_main import Analysis
-from PyInstaller.building.osx import BUNDLE
 from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy_metadata
 
 sys.path.insert(0, SPECPATH)  # noqa: F821 - given by PyInstaller
 from helios_packaging.documents import bundled_distributions  # noqa: E402 - found through the line above
 
 ROOT = Path(SPECPATH).parent  # noqa: F821 - given by PyInstaller
-VERSION = next(iter((ROOT / "dist").glob("helios_desktop-*.whl"))).name.split("-")[1]
+VERSION = version("helios-desktop")
 
 DISTRIBUTIONS = ("helios-desktop", *bundled_distributions())
 # PyInstaller identifies a script by its file name, so the two files named __main__.py cannot be the scripts.
@@ -52,31 +51,42 @@ analysis = Analysis(
     noarchive=False,
 )
 archive = PYZ(analysis.pure)
-icon = {"win32": "helios-desktop.ico", "darwin": "helios-desktop.icns"}.get(sys.platform)
 
-programs = []
-for name in SCRIPTS:
-    others = SCRIPTS.keys() - {name}
-    programs.append(
-        EXE(
-            archive,
-            [entry for entry in analysis.scripts if entry[0] not in others | UNUSED_HOOKS],
-            name=name,
-            exclude_binaries=True,
-            # On Windows, a program either has a console or not, and most commands need one.
-            console=True,
-            icon=icon and str(ROOT / "build/package/files/icons" / icon),
-        )
-    )
-folder = COLLECT(*programs, analysis.binaries, analysis.datas, name="helios-desktop")
 
-if sys.platform == "darwin":
-    # File types and links are not declared: macOS passes them in an event that the program does not handle.
-    BUNDLE(
-        folder,
-        name="Helios Desktop.app",
-        icon=str(ROOT / "build/package/files/icons" / icon),
-        bundle_identifier="helios-desktop",
-        version=VERSION,
-        info_plist={"NSHighResolutionCapable": True, "CFBundleDisplayName": "Helios Desktop"},
+def program(name, script, **options):
+    """Return a program that runs one of `SCRIPTS`. The options are those of `EXE`."""
+    unused = (SCRIPTS.keys() - {script}) | UNUSED_HOOKS
+    scripts = [entry for entry in analysis.scripts if entry[0] not in unused]
+    return EXE(archive, scripts, name=name, exclude_binaries=True, **options)
+
+
+def version_resource(description):
+    """Return what Windows shows in a file's properties. The description is its name in the taskbar."""
+    from PyInstaller.utils.win32 import versioninfo  # only on Windows
+
+    numbers = (*map(int, VERSION.split(".")), 0)
+    texts = {"ProductName": "Helios Desktop", "ProductVersion": VERSION, "FileDescription": description}
+    # 0409 is English, and 04B0 Unicode.
+    table = versioninfo.StringTable("040904B0", [versioninfo.StringStruct(*item) for item in texts.items()])
+    language = versioninfo.VarStruct("Translation", [0x0409, 0x04B0])
+    return versioninfo.VSVersionInfo(
+        ffi=versioninfo.FixedFileInfo(filevers=numbers, prodvers=numbers),
+        kids=[versioninfo.StringFileInfo([table]), versioninfo.VarFileInfo([language])],
     )
+
+
+if sys.platform == "win32":
+    icon = str(ROOT / "build/windows/helios-desktop.ico")
+    # With its own analysis, this small program does not get a copy of `archive`.
+    path_tool = Analysis([str(ROOT / "packaging/windows/helios-path.py")])
+    programs = [
+        # A program either has a console or not. The commands need one, and the Start menu must not open one.
+        program("helios-window", "helios-desktop", console=False, icon=icon, version=version_resource("Helios Desktop")),
+        program("helios-desktop", "helios-desktop", icon=icon, version=version_resource("Helios Desktop")),
+        program("helios-gateway", "helios-gateway", icon=icon, version=version_resource("Helios Gateway")),
+        EXE(PYZ(path_tool.pure), path_tool.scripts, name="helios-path", exclude_binaries=True, icon=icon),
+    ]
+else:
+    programs = [program(name, name) for name in SCRIPTS]
+
+COLLECT(*programs, analysis.binaries, analysis.datas, name="helios-desktop")

@@ -3,6 +3,8 @@
 Man pages and completion follow from the click commands of both programs.
 """
 
+import json
+import sys
 from collections.abc import Iterator
 from importlib.metadata import Distribution, distributions
 from pathlib import Path, PurePath
@@ -42,7 +44,9 @@ _FILES: Final = {
 _EXTRAS: Final = frozenset({"nats", "uvloop"})
 """The extras of this project that the packages include."""
 _LGPL: Final = tuple(Path("/usr/share/common-licenses") / name for name in ("LGPL-3", "GPL-3"))
-"""The licence of Qt. Its wheels do not include the text, but Debian has it."""
+"""The licence of Qt. Its wheels do not include the text, but Debian has it, and Wine reads it from there."""
+_NOT_SHIPPED: Final = frozenset({"ca-certificates", "packaging", "pip", "setuptools", "tk", "tzdata", "wheel"})
+"""These come with the Python of conda-forge, but the packages take nothing from them."""
 
 
 def commands() -> Iterator[click.Context]:
@@ -89,8 +93,9 @@ def completions() -> dict[str, str]:
 
 
 def licences() -> str:
-    """Return the licence texts of all distributions that the packages include."""
-    return "\n\n\n".join(_licence(found) for _name, found in sorted(bundled_distributions().items()))
+    """Return the licence texts of all distributions that the packages include, and of a Python from conda-forge."""
+    texts = [_licence(found) for _name, found in sorted(bundled_distributions().items())]
+    return "\n\n\n".join([*texts, *_conda_licences()])
 
 
 def bundled_distributions() -> dict[str, Distribution]:
@@ -121,10 +126,24 @@ def _licence(package: Distribution) -> str:
     names = [package.metadata[key] for key in ("License-Expression", "License") if key in package.metadata]
     name = next(iter(names), "see below")
     paths = [Path(str(package.locate_file(path))) for path in package.files or () if _is_licence(path)]
-    if not paths and "LGPL-3" in name:
-        paths = [*_LGPL]
+    if "LGPL-3" in name:
+        paths += _LGPL
+    return _licence_section(f"{package.name} {package.version}: {name.splitlines()[0]}", paths)
+
+
+def _conda_licences() -> Iterator[str]:
+    """Yield the licences of Python itself and of its libraries, such as OpenSSL, if it is from conda-forge."""
+    for record in sorted(Path(sys.prefix).glob("conda-meta/*.json")):
+        package = json.loads(record.read_bytes())
+        if package["name"] not in _NOT_SHIPPED:
+            files = Path(package["extracted_package_dir"], "info/licenses").rglob("*")
+            paths = sorted(path for path in files if path.is_file() and path.suffix.lower() not in (".docx", ".rtf"))
+            yield _licence_section(f"{package['name']} {package['version']}: {package['license']}", paths)
+
+
+def _licence_section(title: str, paths: list[Path]) -> str:
     texts = [path.read_text(encoding="utf-8") for path in paths]
-    return "\n\n".join((f"{package.name} {package.version}: {name.splitlines()[0]}\n{'=' * 80}", *texts))
+    return "\n\n".join((f"{title}\n{'=' * 80}", *texts))
 
 
 def _is_licence(path: PurePath) -> bool:

@@ -1,4 +1,4 @@
-"""The program's icon in all sizes and formats, and screenshots of a virtual screen.
+"""The program's icon in all sizes, and screenshots of a virtual screen.
 
 `python -m helios_packaging.images FRAMEBUFFER PICTURE` saves a screenshot, and exits with 1 if the screen is empty.
 FRAMEBUFFER is the file that `Xvfb -fbdir` writes, in the format of X window dumps (XWD).
@@ -14,7 +14,6 @@ from PySide6.QtGui import QImage, QPainter
 from PySide6.QtSvg import QSvgRenderer
 
 SIZES: Final = (16, 22, 24, 32, 48, 64, 128, 256, 512)
-_FORMATS_OF_OTHER_SYSTEMS: Final = {"ico": 256, "icns": 512}
 
 _XWD_HEADER_FIELDS: Final = 25
 _XWD_COLOUR_BYTES: Final = 12
@@ -23,15 +22,13 @@ _MIN_COLOURS: Final = 100
 
 
 def write_icons(svg: Path, name: str, folder: Path) -> None:
-    """Write the icon as a `hicolor` icon theme, and as one file each for Windows and macOS."""
+    """Write the icon as a `hicolor` icon theme."""
     scalable = folder / "hicolor/scalable/apps" / f"{name}.svg"
     scalable.parent.mkdir(parents=True)
     scalable.write_bytes(svg.read_bytes())
     renderer = QSvgRenderer(str(svg))
     for size in SIZES:
         _write(renderer, size, folder / f"hicolor/{size}x{size}/apps/{name}.png")
-    for suffix, size in _FORMATS_OF_OTHER_SYSTEMS.items():
-        _write(renderer, size, folder / f"{name}.{suffix}")
 
 
 def _write(renderer: QSvgRenderer, size: int, path: Path) -> None:

@@ -1,0 +1,142 @@
+; The installer for Windows. It installs for one user, so it needs no administrator.
+; `make_installer` in common.sh defines VERSION, the file OUT, and the folder WORK with what was built.
+Target amd64-unicode ; Wine without its 32-bit half ignores the default kind, and exits with 0
+ManifestDPIAware true
+RequestExecutionLevel user
+SetCompressor /SOLID lzma
+SetCompressorDictSize 32 ; three programs hold the same 18 MB
+
+!include FileFunc.nsh
+!include Integration.nsh
+!include LogicLib.nsh
+!include MUI2.nsh
+
+!define NAME "Helios Desktop"
+!define BIN "$INSTDIR\bin" ; it is added to PATH, so the uninstaller is outside
+!define WINDOW "${BIN}\helios-window.exe"
+!define CLASSES "Software\Classes"
+!define APP_ENTRY "Software\Microsoft\Windows\CurrentVersion\Uninstall\helios-desktop"
+
+Name "${NAME}"
+BrandingText "${NAME} ${VERSION}"
+OutFile "${OUT}"
+InstallDir "$LOCALAPPDATA\Programs\${NAME}" ; not $LOCALAPPDATA\helios-desktop, which has the history and the settings
+InstallDirRegKey HKCU "${APP_ENTRY}" InstallLocation
+
+VIProductVersion "${VERSION}.0"
+VIAddVersionKey ProductName "${NAME}"
+VIAddVersionKey ProductVersion "${VERSION}"
+VIAddVersionKey FileDescription "${NAME} Setup"
+VIAddVersionKey FileVersion "${VERSION}"
+VIAddVersionKey LegalCopyright "MIT licence"
+
+!define MUI_ICON "${WORK}/helios-desktop.ico"
+!define MUI_UNICON "${MUI_ICON}"
+!define MUI_WELCOMEPAGE_TEXT "This installs ${NAME} ${VERSION}, a monitor for Raft clusters, for you alone.$\n$\n\
+    It adds the app to the Start menu, and its commands to your PATH. An earlier version is replaced; your history and settings stay."
+!insertmacro MUI_PAGE_WELCOME
+!insertmacro MUI_PAGE_INSTFILES
+!define MUI_FINISHPAGE_TEXT "${NAME} is in the Start menu.$\n$\nFor its commands, open a new terminal, and run:$\nhelios-desktop --help"
+!define MUI_FINISHPAGE_RUN "${WINDOW}"
+!insertmacro MUI_PAGE_FINISH
+!define MUI_UNCONFIRMPAGE_TEXT_TOP "This removes the program. Your history and settings stay in $LOCALAPPDATA\helios-desktop."
+!insertmacro MUI_UNPAGE_CONFIRM
+!insertmacro MUI_UNPAGE_INSTFILES
+!insertmacro MUI_LANGUAGE English
+
+; All programs load this library, and Windows refuses to open a loaded one for writing.
+!macro WaitUntilClosed
+    ${While} ${FileExists} "${BIN}\_internal\python3.dll"
+        ClearErrors
+        FileOpen $0 "${BIN}\_internal\python3.dll" a
+        ${IfNot} ${Errors}
+            FileClose $0
+            ${Break}
+        ${EndIf}
+        MessageBox MB_RETRYCANCEL|MB_ICONEXCLAMATION "${NAME} is running. Quit it, also in the tray and in terminals, and try again." \
+            /SD IDCANCEL IDRETRY +2
+        Abort "${NAME} is running. Nothing was changed."
+    ${EndWhile}
+!macroend
+
+; With /D=, the user can have chosen a folder that has other files.
+!macro RemovePrograms
+    RMDir /r "${BIN}\_internal"
+    Delete "${BIN}\helios-desktop.exe"
+    Delete "${BIN}\helios-gateway.exe"
+    Delete "${BIN}\helios-path.exe"
+    Delete "${WINDOW}"
+!macroend
+
+!macro ChangePath ACTION
+    nsExec::Exec '"${BIN}\helios-path.exe" ${ACTION} "${BIN}"'
+    Pop $0
+    ${If} $0 != 0
+        MessageBox MB_ICONEXCLAMATION "Your PATH could not be changed. In the settings of Windows, search for “environment variables”, \
+            and ${ACTION} this folder:$\n${BIN}" /SD IDOK
+    ${EndIf}
+    SendMessage ${HWND_BROADCAST} ${WM_SETTINGCHANGE} 0 "STR:Environment" /TIMEOUT=1000
+!macroend
+
+; With "--", a link cannot add options.
+!macro OpenWithWindow CLASS TITLE
+    WriteRegStr HKCU "${CLASSES}\${CLASS}" "" "${TITLE}"
+    WriteRegStr HKCU "${CLASSES}\${CLASS}\DefaultIcon" "" "${WINDOW},0"
+    WriteRegStr HKCU "${CLASSES}\${CLASS}\shell\open\command" "" '"${WINDOW}" -- "%1"'
+!macroend
+
+Section Files
+    !insertmacro WaitUntilClosed
+    !insertmacro RemovePrograms
+    SetOutPath "${BIN}"
+    File /r "${WORK}/helios-desktop/*"
+    SetOutPath "$INSTDIR"
+    File /oname=LICENSE.txt "../../LICENSE"
+    File "${WORK}/files/LICENCES.txt"
+    WriteUninstaller "$INSTDIR\uninstall.exe"
+SectionEnd
+
+Section "Ways to start"
+    SetOutPath "$DOCUMENTS" ; the working folder of the shortcuts
+    CreateShortcut "$SMPROGRAMS\${NAME}.lnk" "${WINDOW}"
+    CreateShortcut "$SMPROGRAMS\${NAME} Demo.lnk" "${WINDOW}" "--demo"
+    !insertmacro ChangePath add
+
+    !insertmacro OpenWithWindow Helios.Recording "Helios recording"
+    WriteRegStr HKCU "${CLASSES}\.helios" "" Helios.Recording
+    !insertmacro OpenWithWindow helios "URL:Helios cluster"
+    WriteRegStr HKCU "${CLASSES}\helios" "URL Protocol" ""
+    ${NotifyShell_AssocChanged}
+SectionEnd
+
+Section "List of installed apps"
+    WriteRegStr HKCU "${APP_ENTRY}" DisplayName "${NAME}"
+    WriteRegStr HKCU "${APP_ENTRY}" DisplayVersion "${VERSION}"
+    WriteRegStr HKCU "${APP_ENTRY}" DisplayIcon "${WINDOW}"
+    WriteRegStr HKCU "${APP_ENTRY}" InstallLocation "$INSTDIR"
+    WriteRegStr HKCU "${APP_ENTRY}" UninstallString '"$INSTDIR\uninstall.exe"'
+    WriteRegStr HKCU "${APP_ENTRY}" QuietUninstallString '"$INSTDIR\uninstall.exe" /S'
+    WriteRegDWORD HKCU "${APP_ENTRY}" NoModify 1
+    WriteRegDWORD HKCU "${APP_ENTRY}" NoRepair 1
+    ${GetSize} "${BIN}" "/S=0K" $0 $1 $2
+    WriteRegDWORD HKCU "${APP_ENTRY}" EstimatedSize $0
+SectionEnd
+
+Section Uninstall
+    !insertmacro WaitUntilClosed
+    !insertmacro ChangePath remove
+    !insertmacro RemovePrograms
+    RMDir "${BIN}"
+    Delete "$INSTDIR\LICENSE.txt"
+    Delete "$INSTDIR\LICENCES.txt"
+    Delete "$INSTDIR\uninstall.exe"
+    RMDir "$INSTDIR"
+
+    Delete "$SMPROGRAMS\${NAME}.lnk"
+    Delete "$SMPROGRAMS\${NAME} Demo.lnk"
+    DeleteRegKey HKCU "${CLASSES}\.helios"
+    DeleteRegKey HKCU "${CLASSES}\Helios.Recording"
+    DeleteRegKey HKCU "${CLASSES}\helios"
+    DeleteRegKey HKCU "${APP_ENTRY}"
+    ${NotifyShell_AssocChanged}
+SectionEnd
