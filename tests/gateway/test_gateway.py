@@ -59,14 +59,21 @@ async def test_each_running_node_has_a_port() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("iterations", range(5))
-async def test_connection_that_arrives_while_the_port_closes_is_closed(iterations: int) -> None:
+@pytest.mark.parametrize("library", ["asyncio", "uvloop"])
+def test_connection_that_arrives_while_the_port_closes_is_closed(library: str, iterations: int) -> None:
+    with asyncio.Runner(loop_factory=pytest.importorskip(library).new_event_loop) as runner:
+        runner.run(connect_while_the_port_closes(iterations))
+    gc.collect()  # warns of a socket that was left open
+
+
+async def connect_while_the_port_closes(iterations: int) -> None:
     async with serving() as served:
         (port,) = served.gateway.ports.values()
         with socket.create_connection((port.host, port.number)):
             for _iteration in range(iterations):
                 await asyncio.sleep(0)
             await port.close()
-    gc.collect()  # warns of a socket that was left open
+        await until(lambda: len(served.gateway.client_limits.connections) == 0)
 
 
 async def test_closed_port_closes_only_its_own_sockets() -> None:

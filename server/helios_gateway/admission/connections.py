@@ -252,6 +252,9 @@ class _Acceptor:
         try:
             await keep_running(lambda: self._accept(listener), "accepting connections")
         finally:
+            if self._tls is None:
+                # These tasks wait for no client. If one were cancelled, uvloop would not report its connection as lost.
+                await self._tasks.wait()
             await self._tasks.close()
 
     async def _accept(self, listener: socket.socket) -> None:
