@@ -11,8 +11,9 @@ need() {
     for program in "$@"; do
         command -v "$program" >/dev/null || missing+=("$program")
     done
-    [ ${#missing[@]} = 0 ] || fail "not installed: ${missing[*]}. The scripts for Windows need micromamba, uv, and:
-apt-get install --no-install-recommends binutils icoutils imagemagick nsis openbox python3 wine wine64 xauth xdotool xvfb"
+    [ ${#missing[@]} = 0 ] || fail "not installed: ${missing[*]}.
+The scripts for Windows need micromamba (https://mamba.readthedocs.io), uv (https://docs.astral.sh/uv), and:
+sudo apt-get install --no-install-recommends binutils icoutils imagemagick nsis openbox python3 wine wine64 xauth xdotool xvfb"
 }
 
 project_version() { sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml; }

@@ -81,23 +81,39 @@ try_installing() {
     if grep -iE 'Helios Desktop|helios-window' "$WINEPREFIX/system.reg"; then fail "the installer wrote for all users"; fi
 }
 
+# `check_licence PACKAGE TEXT`: the text must follow the package's heading, and the file must not be binary.
+check_licence() {
+    [[ $(grep -I --after-context 25 "^$1 [0-9]" "$program/LICENCES.txt") == *"$2"* ]] || fail "LICENCES.txt lacks the text for $1"
+}
+
 check_files() {
     step "Size, licences and resources"
     [ "$(stat --format %s "$installer")" -le 70000000 ] || fail "the installer is larger than 70 MB"
     grep -qa 'level="asInvoker"' "$installer" || fail "the installer asks for an administrator"
-    for text in 'GNU LESSER GENERAL PUBLIC LICENSE' 'PYTHON SOFTWARE FOUNDATION LICENSE' '^openssl ' '^aiohttp '; do
-        grep -q "$text" "$program/LICENCES.txt" || fail "LICENCES.txt lacks $text"
-    done
+    check_licence PySide6_Essentials 'GNU LESSER GENERAL PUBLIC LICENSE'
+    check_licence python 'HISTORY OF THE SOFTWARE'
+    check_licence openssl 'Apache License'
     cmp LICENSE "$program/LICENSE.txt"
     diff --recursive --exclude='*.py' --exclude=__pycache__ --exclude=docs {resources,"$program/bin/_internal"}/helios_resources
     [ -z "$(find "$program" -iname 'icu*.dll' -o -iname bcryptprimitives.dll)" ] || fail "a substitute for Wine is shipped"
+
+    step "Shortcuts, recordings and links open the program without a console"
+    for shortcut in "$start_menu"/Helios*.lnk; do
+        grep -qa helios-window.exe "$shortcut" || fail "$shortcut opens another program"
+    done
+    for class in Helios.Recording helios; do
+        [[ $(output_of reg query "HKCU\\Software\\Classes\\$class" /s) == *'\helios-window.exe" -- "%1"'* ]] ||
+            fail "$class has another command"
+    done
     [[ $(objdump --private-headers "$program/bin/helios-window.exe") == *'(Windows GUI)'* ]] || fail "the app has a console"
 }
 
 try_start_menu() {
     step "The Start menu, and no upgrade while the app runs"
     double_click "$start_menu/Helios Desktop.lnk" '^Helios$'
+    touch "$program/bin/_internal/untouched"
     if run "$installer" /S; then fail "the installer replaced a running program"; fi
+    [ -e "$program/bin/_internal/untouched" ] || fail "the installer removed files of a running program"
     quit_window launch
     wait_until_all_have_ended
 
