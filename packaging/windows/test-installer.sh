@@ -28,7 +28,7 @@ long_path="%USERPROFILE%\\bin$(printf ';C:\\tools\\number-%s' {1..200})"
 
 step() { echo "$*" | tee -a "$log"; }
 set -E
-trap 'fail "line $LINENO failed: $BASH_COMMAND (details in $log)"' ERR
+trap 'fail "this step failed (details in $log)"' ERR
 
 output_of() { timeout 600 wine "$@" 2>&1 | tr -d '\r' | tee -a "$log"; }
 run() { output_of "$@" >/dev/null; }
@@ -129,7 +129,7 @@ try_commands() {
     [ "$(output_of cmd /c helios-desktop --version)" = "helios-desktop $version" ] || fail "--version does not print $version"
     run helios-desktop record --demo --for 5 --out 'C:\Zoë at night.helios'
     run helios-desktop report 'C:\Zoë at night.helios' --out 'C:\report.html'
-    printf '%s\n' '[alerts]' "command = 'cmd /c set HELIOS_ >C:\\alert.txt'" >"$user_files/settings.toml"
+    printf '%s\n' '[alerts]' "command = 'cmd /c set >C:\\alert.txt'" >"$user_files/settings.toml"
     run helios-desktop doctor --send-test-alert
     grep -q HELIOS_TEXT= "$drive/alert.txt" || fail "the alert command did not run"
 }
