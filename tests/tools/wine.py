@@ -31,7 +31,7 @@ def _pytest(qt_platform: str, *arguments: str) -> int:
         # pytest keeps paths in the compiled files, so Linux must not get these.
         f"PYTHONPYCACHEPREFIX=Z:{_FOLDER}/compiled",
     )
-    pytest = ("wine", _PYTHON / "python.exe", "-m", "pytest", *arguments)
+    pytest = ("wine", str(_PYTHON / "python.exe"), "-m", "pytest", *arguments)
     return subprocess.call([_SCRIPTS / "with-wine.sh", _FOLDER / "prefix", "env", *variables, *pytest])
 
 
