@@ -137,7 +137,7 @@ class _Account:
         periods = timeline.periods()
         self._gaps = times_without_data(periods, states, span)
         self._doubts = doubts(periods, self._within)
-        self._notes = timeline.notes()
+        self._notes = [note for note in timeline.notes() if note.text]
 
         times_ns = [*span, *(row.at_ns for row in self._rows), *(row.until_ns for row in self._rows)]
         self._clock = TimeFormatter(zone, min(times_ns), max(times_ns))
@@ -174,7 +174,8 @@ class _Account:
             return "Data may have been lost" if fault.is_probable else _DATA_TITLES[fault.cause]
 
         outages = [row.outage for row in self._rows_of(*self._subjects) if row.outage]
-        if harmful_outages := [outage for outage in outages if outage.is_harmful]:
+        harmful_outages = [outage for outage in outages if outage.is_harmful]
+        if harmful_outages:
             outage = max(harmful_outages, key=attrgetter("weight"))
             unlisted_count = sum(incident.unlisted_outages for incident in self._subjects)
             return self._effect(outage) + outage.for_text + outage.among(outages, unlisted_count)
@@ -200,7 +201,8 @@ class _Account:
         elif self._incidents:
             yield "No interruption was seen."
             yield from self._slowness()
-            if idle_count := sum(can_affect_writes(incident) and not incident.wrote for incident in self._incidents):
+            idle_count = sum(can_affect_writes(incident) and not incident.wrote for incident in self._incidents)
+            if idle_count:
                 yield f"It is unknown whether writes worked during {count_text(idle_count)} of the incidents."
         elif any(state.leaderships for state in self._states):
             yield "No interruption was recorded."
@@ -221,14 +223,17 @@ class _Account:
             yield self._interruption(outage)
 
         others = ranking[_MAX_LISTED:]
-        if certain_outages := [outage for outage in others if _is_certain(outage)]:
+        certain_outages = [outage for outage in others if _is_certain(outage)]
+        if certain_outages:
             yield _total(certain_outages, "more interruption")
-        if possible_outages := [outage for outage in others if not _is_certain(outage)]:
+        possible_outages = [outage for outage in others if not _is_certain(outage)]
+        if possible_outages:
             yield _total(possible_outages, "more possible interruption")
         if unlisted_count := sum(incident.unlisted_outages for incident in self._incidents):
             yield f"The recording lacks the times of {count_text(unlisted_count, 'more interruption')}."
 
-        if local_outages := [outage for outage in outages if outage.certainty is Certainty.LOCAL]:
+        local_outages = [outage for outage in outages if outage.certainty is Certainty.LOCAL]
+        if local_outages:
             names = members_text(sorted_names({node for outage in local_outages for node in outage.unobserved}))
             yield f"Without reports from {names or 'the others'}, it is unknown whether the rest could write."
         elif self._end.has_hindsight:
@@ -251,7 +256,8 @@ class _Account:
         return f"{effect}, from {since} until about {until}."
 
     def _slowness(self) -> Iterator[str]:
-        if incidents := [incident for incident in self._incidents if incident.slow_s >= NOTICEABLE_S]:
+        incidents = [incident for incident in self._incidents if incident.slow_s >= NOTICEABLE_S]
+        if incidents:
             has_failures = any(incident.has_failed_writes for incident in incidents)
             yield f"For a time, writes were {'slow or failed' if has_failures else 'slow'}."
 
@@ -355,9 +361,7 @@ class _Account:
             yield f"That was over by {self._time(max(ends_ns))}, after this range."
 
     def notes(self) -> Iterator[str]:
-        notes = [
-            note for note in self._notes if note.text and self._within.overlaps(note.at_ns, note.until_ns or note.at_ns)
-        ]
+        notes = [note for note in self._notes if self._within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
         texts = [f"{self._time(note.at_ns)} {one_line(note.text)}" for note in notes[:_MAX_NOTES]]
         if len(notes) > _MAX_NOTES:
             texts.append(f"and {count_text(len(notes) - _MAX_NOTES)} more")

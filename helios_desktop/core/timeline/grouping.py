@@ -159,7 +159,8 @@ def _with_end(row: Row, zone: Zone) -> Row:
 
 def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
     # A change of role says more about its election than the rise of the term does.
-    rows = [row for row in rows if row.type != "term_change"] or rows
+    rows_without_terms = [row for row in rows if row.type != "term_change"]
+    rows = rows_without_terms or rows
     first = rows[0]
     if len(rows) == 1:
         return _with_end(first, zone)

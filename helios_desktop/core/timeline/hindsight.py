@@ -278,7 +278,8 @@ def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     if unseen_ns >= NS:
         headlines.append(f"No data for {age_text(unseen_ns)}")
 
-    if disconnections := [row for row in periods if row.type in DISCONNECTED_TYPES]:
+    disconnections = [row for row in periods if row.type in DISCONNECTED_TYPES]
+    if disconnections:
         down_ns = _time_within(disconnections, within)
         duration = f", for {age_text(down_ns)}" if down_ns >= NS else ""
         headlines.append(f"A connection was down {_times(len(disconnections))}{duration}")

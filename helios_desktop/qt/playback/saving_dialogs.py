@@ -153,6 +153,7 @@ def time_span_options(
     # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.
     is_chosen = selected is not None or description is not None
     default_minutes = 0 if is_chosen or is_opened else 30
+
     found = []
     if description is not None:
         detail = _span_text(description.range_ns, style)
