@@ -160,14 +160,15 @@ for count in range(100):
 END
 
     step "Connect, and export"
-    HELIOS_PASSWORD=admin123 run helios-window "127.0.0.1:$port" --user admin &
+    HELIOS_PASSWORD=admin123 timeout 600 wine helios-window "127.0.0.1:$port" --user admin >/dev/null 2>&1 &
     find_window ' Helios$'
     wait_for has_recorded_a_leader "127.0.0.1:$port"
     quit_window connect
     wait $!
     run taskkill /f /im helios-gateway.exe
     wait_until_all_have_ended
-    if grep -E 'ERROR|Traceback|fatal' "$work/gateway.log" "$user_files/helios-desktop.log"; then fail "a log has errors"; fi
+    if grep -E 'WARNING|ERROR|Traceback' "$work/gateway.log"; then fail "the gateway has logged the resets"; fi
+    if grep -E 'ERROR|fatal' "$user_files/helios-desktop.log"; then fail "the app has logged an error"; fi
 }
 
 # This comes after all commands, because Wine 8 itself reads only the beginning of such a PATH.

@@ -1,6 +1,7 @@
 """TCP sockets that behave alike on the event loops of all systems, also if the peer resets a connection."""
 
 import asyncio
+import errno
 import socket
 from contextlib import suppress
 from typing import Any, Final
@@ -8,6 +9,8 @@ from typing import Any, Final
 from helios_system.portable import IS_WINDOWS
 
 _ACCEPT_POLL_S: Final = 0.025
+_CLIENT_IS_GONE: Final = frozenset({errno.ECONNABORTED, errno.ECONNRESET, errno.ENOTCONN})
+"""These are the errors of `accept` on macOS, on Windows and under Wine. Linux returns the dead connection."""
 
 
 # WORKAROUND(Python 3.11): on Windows, asyncio shuts a socket down before it closes it. After a reset that fails, so it
@@ -42,8 +45,10 @@ async def accept(listener: socket.socket) -> tuple[socket.socket, str]:
             accepted, (host, *_port) = listener.accept()
         except BlockingIOError:
             await _wait_for_client(listener)
-        except ConnectionError:
-            continue  # this client has disconnected, but others may be waiting
+        except OSError as error:
+            if error.errno not in _CLIENT_IS_GONE:
+                raise
+            await asyncio.sleep(0)  # a flood of resets must not stop all else
         else:
             connection = _Socket(accepted.family, accepted.type, accepted.proto, accepted.detach())
             connection.setblocking(False)

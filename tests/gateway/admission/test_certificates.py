@@ -153,10 +153,11 @@ async def test_unfinished_tls_handshakes_count_against_the_address_limit(
     assert "which is the maximum" in caplog.text
 
 
+@pytest.mark.parametrize("code", [errno.ECONNABORTED, errno.ECONNRESET, errno.ENOTCONN])
 async def test_tls_client_that_disconnects_before_accept_blocks_no_others(
-    secure: Secure, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    secure: Secure, code: int, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """Simulates macOS and the BSDs; Linux returns the dead connection."""
+    """Simulates macOS, Windows and Wine; Linux returns the dead connection."""
     accept = socket.socket.accept
     gone = 3
 
@@ -164,7 +165,7 @@ async def test_tls_client_that_disconnects_before_accept_blocks_no_others(
         nonlocal gone
         if gone:
             gone -= 1
-            raise ConnectionAbortedError(errno.ECONNABORTED, "Software caused connection abort")
+            raise OSError(code, os.strerror(code))
         return accept(listener)
 
     monkeypatch.setattr(socket.socket, "accept", accept_after_some)

@@ -109,6 +109,7 @@ async def test_client_that_disconnects_before_accept_leaves_nothing(
         assert (await raw(port, ASK)).startswith(b"HTTP/1.1 "), "the port is still open"
         await until(lambda: len(served.gateway.client_limits.connections) <= 1)
     assert not [record for record in caplog.records if record.levelno >= logging.ERROR]
+    assert "cannot accept" not in caplog.text
 
 
 async def test_proxy_connections_are_not_limited_per_address() -> None:
