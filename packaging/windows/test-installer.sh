@@ -63,7 +63,7 @@ quit_window() {
 }
 
 # `has_recorded_a_leader CLUSTER`: exports the timeline that the window has recorded.
-has_recorded_a_leader() { [[ $(output_of helios-desktop export "$1" --format csv --out - || true) == *leader_change* ]]; }
+has_recorded_a_leader() { [[ $(output_of helios-desktop export "$1" --format csv --out - || true) == *' leader, term '* ]]; }
 
 try_installing() {
     step "Install an older version"
