@@ -48,11 +48,18 @@ def check_cluster(
         state = _forget_cluster(state, simulated)
         before = _blank(before)
 
-    checked = IdentityCheck(state, before, reading)
+    # Any message can be the first: if its node is down, a demo server begins with an error.
+    events: tuple[Event, ...] = ()
+    is_simulated = reading.frame is not None and bool(reading.frame.type) and reading.frame.simulated
+    if is_simulated and not before.is_simulated and _was_real(state):
+        state = replace(state, mixes_simulation=True)
+        events = (inferred("simulation_began", "", OtherCluster(is_simulated=True), observation, before=None),)
+
+    checked = IdentityCheck(state, before, reading, events)
     if reading.report.cluster_id:
         checked = _by_cluster_id(checked, observation)
     elif reading.frame is not None and reading.report.status is not before.report.status:
-        checked = _by_members(checked, observation, is_simulated=reading.frame.simulated)
+        checked = _by_members(checked, observation, is_simulated=is_simulated)
 
     if checked.observer.other_cluster is None:
         return checked
@@ -80,11 +87,6 @@ def _by_cluster_id(checked: IdentityCheck, observation: Observation) -> Identity
 
 def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulated: bool) -> IdentityCheck:
     state, before, reading, events = checked
-    if is_simulated and not before.is_simulated and _was_real(state):
-        state = replace(state, mixes_simulation=True)
-        body = OtherCluster(is_simulated=True)
-        events = (inferred("simulation_began", "", body, observation, before=None),)
-
     its_members = _listed(reading.report, is_simulated=is_simulated)
     our_lists = _our_lists(state)
     our_members = frozenset[str]().union(*our_lists.values())

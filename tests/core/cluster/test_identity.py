@@ -105,6 +105,16 @@ def test_simulation_in_place_of_a_real_cluster_follows_a_row_and_raises_no_alert
     assert bool(find_conditions(driver.state).conditions) is not was_real
 
 
+@pytest.mark.parametrize("message_type", ["error", "pong", ""])
+def test_simulation_has_its_row_whatever_its_first_message(message_type: str) -> None:
+    driver = FoldDriver("a")
+    report(driver, "a", "node1", THREE)
+    driver.frame("a", message_type, {"error": "Failed to retrieve cluster status"}, simulated=True)
+    report(driver, "a", "node1", THREE, simulated=True)
+    assert doubts(driver) == ["simulation_began"]
+    assert driver.state.mixes_simulation
+
+
 def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation() -> None:
     driver = FoldDriver(*"abc")
     for _period in range(4):
