@@ -5,8 +5,8 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.graphs import drawn
+from tests.support.qt.steps import is_loaded
 from tests.support.waiting import until
-from tests.tools.pictures import is_loaded
 
 
 async def settle(window: MainWindow) -> None:

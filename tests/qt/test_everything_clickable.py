@@ -32,12 +32,12 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
 from tests.support.qt import user
+from tests.support.qt.steps import is_loaded
 from tests.support.recordings import NODES, open_recorder, replay_of_copy, written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.stage import PROFILES
-from tests.tools.pictures import is_loaded
 
 pytestmark = pytest.mark.slow
 

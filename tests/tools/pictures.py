@@ -24,12 +24,10 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RunInfo
-from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts, ui_font
-from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Slow, Start, Stop
 from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS
@@ -41,6 +39,7 @@ from tests.support.fakes import NS, START_S, FakeCluster, FakeDemo, FakeHost
 from tests.support.fold_driver import START_S as CAPTURED_S
 from tests.support.qt import user
 from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.qt.steps import is_loaded
 from tests.support.recordings import written
 from tests.support.waiting import until
 from tests.support.window import main_window
@@ -257,13 +256,8 @@ async def settle(window: MainWindow) -> None:
         await asyncio.sleep(0)
         window.pacer.refresh()
         await until(lambda: not window.panels.timeline.is_loading)
-    await until(lambda: not window.panels.timeline.isVisible() or is_loaded(window.panels.timeline))
+    await until(lambda: is_loaded(window.panels.timeline))
     QApplication.sendPostedEvents()
-
-
-def is_loaded(timeline: TimelinePanel) -> bool:
-    """Return whether the rows are shown and counted. Periodic messages are counted last."""
-    return not timeline.is_loading and "…" not in timeline.header.chips.buttons[RowKind.PERIODIC].text()
 
 
 @dataclass(frozen=True)

@@ -116,7 +116,6 @@ async def test_chip_lists_as_many_rows_as_it_counts(past: WindowDriver) -> None:
     for kind in CHIP_KINDS:
         await past.chip(kind)
         chip = past.header.chips.buttons[kind]
-        await until(lambda: "…" not in past.header.chips.buttons[RowKind.PERIODIC].text())
         counts[kind] = len(past.panel.page.rows)
         assert chip.text() == f"{kind.capitalize()} {counts[kind]}"
         assert all(row.kind is kind for row in past.panel.page.rows)

@@ -4,17 +4,24 @@ from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.navigator import LOADING
+from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.graphs import drawn, place
 from tests.support.qt.user import choose, click, click_row, point
 from tests.support.waiting import until
 
 
+def is_loaded(timeline: TimelinePanel) -> bool:
+    """Return whether the rows are shown and counted. Periodic messages are counted last, and get their chip then."""
+    is_counting = timeline.isVisible() and "…" in timeline.header.chips.buttons[RowKind.PERIODIC].text()
+    return not timeline.is_loading and not is_counting
+
+
 async def loaded(window: MainWindow) -> None:
     """Wait until the timeline has all that has happened."""
     await until(lambda: not window.panels.timeline.is_loading)
     window.pacer.refresh()
-    await until(lambda: not window.panels.timeline.is_loading)
+    await until(lambda: is_loaded(window.panels.timeline))
 
 
 async def arrived(window: MainWindow) -> None:
