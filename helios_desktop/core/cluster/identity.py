@@ -51,14 +51,16 @@ def check_cluster(
     # Any message can be the first: if its node is down, a demo server begins with an error.
     events: tuple[Event, ...] = ()
     is_simulated = reading.frame is not None and bool(reading.frame.type) and reading.frame.simulated
-    if is_simulated and not before.is_simulated and _was_real(state):
+    becomes_simulated = is_simulated and not before.is_simulated
+    if becomes_simulated and _was_real(state):
         state = replace(state, mixes_simulation=True)
         events = (inferred("simulation_began", "", OtherCluster(is_simulated=True), observation, before=None),)
 
     checked = IdentityCheck(state, before, reading, events)
+    is_status_frame = reading.frame is not None and reading.report.status is not before.report.status
     if reading.report.cluster_id:
         checked = _by_cluster_id(checked, observation)
-    elif reading.frame is not None and reading.report.status is not before.report.status:
+    elif is_status_frame or becomes_simulated:
         checked = _by_members(checked, observation, is_simulated=is_simulated)
 
     if checked.observer.other_cluster is None:

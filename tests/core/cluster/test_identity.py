@@ -115,6 +115,18 @@ def test_simulation_has_its_row_whatever_its_first_message(message_type: str) ->
     assert driver.state.mixes_simulation
 
 
+@pytest.mark.parametrize("message_type", ["error", "pong", ""])
+def test_simulation_does_not_join_real_nodes_of_the_same_names(message_type: str) -> None:
+    driver = FoldDriver(*"abc")
+    for gateway, node in zip("abc", THREE, strict=True):
+        report(driver, gateway, node, THREE)
+
+    driver.frame("c", message_type, {"error": "Failed to retrieve cluster status"}, simulated=True)
+    report(driver, "c", "node3", THREE, simulated=True)
+    assert driver.state.observers["c"].other_cluster
+    assert not driver.state.is_simulated
+
+
 def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation() -> None:
     driver = FoldDriver(*"abc")
     for _period in range(4):

@@ -283,7 +283,8 @@ def test_events_of_an_older_version_are_shown_as_recorded(stopped: Path, tmp_pat
 
 def test_simulated_data_is_labelled(tmp_path: Path) -> None:
     driver = three_live()
-    driver.frame("node1", "pong", {}, simulated=True)
+    for gateway in driver.state.observers:
+        driver.frame(gateway, "pong", {}, simulated=True)
     page = report(record(tmp_path / "demo.helios", driver.observations))
     assert page.one("span", class_="environment").text == "DEMO"
 

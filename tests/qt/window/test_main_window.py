@@ -355,7 +355,8 @@ async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: M
     show(window.view, fake.monitor)
     assert window.panels.header.badge.text() == ""
     text = '{"type":"pong","timestamp":"2023-11-14T22:13:20Z","boot":"a","simulated":true,"seq":1,"prev":0}'
-    fake.see(Observation("node1", 1, fake.now_ns, Kind.FRAME, text))
+    for gateway in fake.monitor.state.observers:
+        fake.see(Observation(gateway, 1, fake.now_ns, Kind.FRAME, text))
     window.pacer.refresh()
     assert window.panels.header.badge.text() == "DEMO"
     assert window.windowTitle() == "Demo [DEMO] · Helios"
