@@ -241,18 +241,17 @@ class _Account:
 
     def _interruption(self, outage: Outage) -> str:
         effect = self._effect(outage) + (outage.for_text or " for an unknown time")
-        since = self._time(outage.began_ns.latest)
+        earliest = self._time(outage.began_ns.earliest)
+        latest = self._time(outage.began_ns.latest)
+        since = f"about {latest}" if outage.is_begin_seen else f"{latest} or earlier"
         if outage.ended_ns is None or not outage.is_end_seen:
             return f"{effect}, from {since}; no end was seen."
 
         until = self._time(outage.ended_ns)
-        earliest = self._time(outage.began_ns.earliest)
         if earliest == until:
             return f"{effect} at {until}."
-        if not outage.has_minimum or since == until:
+        if not outage.has_minimum or latest == until:
             return f"{effect} between {earliest} and {until}."
-        if not outage.is_begin_seen:
-            since += " or earlier"
         return f"{effect}, from {since} until about {until}."
 
     def _slowness(self) -> Iterator[str]:

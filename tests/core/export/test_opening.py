@@ -83,7 +83,7 @@ def test_report_and_markdown_of_two_failures_begin_alike(tmp_path: Path) -> None
     assert texts.pop("Notes").endswith(" Paged.")
     assert texts == {
         "Title": "Writes were stopped for 59 to 67 s",
-        IMPACT: "Writes were stopped for 59 to 67 s, from 16:16:31 until about 16:17:33. "
+        IMPACT: "Writes were stopped for 59 to 67 s, from about 16:16:31 until about 16:17:33. "
         "Writes may have paused for up to 16 s between 16:15:51 and 16:16:06.",
         "Cause": "node1 was down, and then node3 too, so there was no quorum.",
         "At the end": "Healthy since 16:17:33; node2 is leader.",
@@ -115,7 +115,7 @@ def test_no_outage_is_the_longest_while_another_lasts() -> None:
     lasting = replace(outage(590, 600), ended_ns=None)
     texts = live_opening(incident("stopped", "node2", 100, outages=(outage(100, 140), lasting)))
     assert texts["Title"] == "Writes were stopped for 40 to 42 s (one of 2 interruptions)"
-    assert texts[IMPACT].endswith("for at least 10 s, from 08:09:50; no end was seen.")
+    assert texts[IMPACT].endswith("for at least 10 s, from about 08:09:50; no end was seen.")
     assert texts["At the end"] == "Not resolved at 08:10:00. node2 was down. Writes had not been seen to resume."
 
 
