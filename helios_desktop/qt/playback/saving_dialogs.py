@@ -156,7 +156,8 @@ def time_span_options(
 
     found = []
     if description is not None:
-        detail = _span_text(description.range_ns, style)
+        since_ns, until_ns = description.range_ns
+        detail = _span_text((since_ns, min(until_ns, end_ns)), style)  # the margin after it can reach into the future
         text = "Around this incident" if is_shown else "Around the last incident"
         found.append(TimeSpanOption(text, description.range_ns, detail, is_default=selected is None))
     if selected is not None:

@@ -14,7 +14,7 @@ from shiboken6 import isValid
 
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
@@ -267,3 +267,17 @@ async def test_report_proposes_the_last_incident(window: MainWindow) -> None:
     await until(lambda: bool(window.view.periods))
     choose_action(window.commands["recording.report"])
     assert chosen_in(dialog_of(window)) == "Around the last incident"
+
+
+@pytest.mark.slow
+async def test_range_around_an_incident_does_not_end_in_the_future(window: MainWindow, fake: FakeCluster) -> None:
+    view = window.view
+    *_earlier, incident = (event.body for event in fake.monitor.log.events(0) if isinstance(event.body, Incident))
+    view.navigator.open_incident(incident)
+    await until(lambda: view.description is not None)
+    assert view.description is not None
+    assert view.description.range_ns[1] > view.end_ns + NS
+
+    choose_action(window.commands["recording.report"])
+    detail = dialog_of(window).spans.checkedButton().accessibleDescription()
+    assert f"to {date_time_text(view.end_ns, TimeStyle.UTC)}" in detail
