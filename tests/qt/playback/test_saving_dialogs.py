@@ -279,5 +279,5 @@ async def test_range_around_an_incident_does_not_end_in_the_future(window: MainW
     assert view.description.range_ns[1] > view.end_ns + NS
 
     choose_action(window.commands["recording.report"])
-    detail = dialog_of(window).spans.checkedButton().accessibleDescription()
+    detail = dialog_of(window).spans.buttons()[0].accessibleDescription()
     assert f"to {date_time_text(view.end_ns, TimeStyle.UTC)}" in detail
