@@ -111,6 +111,12 @@ def test_node_that_was_down_matters_more_than_a_change_of_the_same_severity() ->
     assert texts["Title"].startswith("node2 was down")
 
 
+def test_outage_whose_start_was_not_seen_may_have_begun_earlier() -> None:
+    found_outage = replace(outage(100, 140), is_begin_seen=False)
+    texts = live_opening(incident("stopped", "node2", 100, outages=(found_outage,)))
+    assert "from 08:01:40 or earlier" in texts[IMPACT]
+
+
 def test_no_outage_is_the_longest_while_another_lasts() -> None:
     lasting = replace(outage(590, 600), ended_ns=None)
     texts = live_opening(incident("stopped", "node2", 100, outages=(outage(100, 140), lasting)))
