@@ -15,7 +15,6 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final
 
 from helios_desktop.core.cluster.state import assess
@@ -23,8 +22,7 @@ from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
-from helios_desktop.core.journal.files import RecordingError, opened
-from helios_desktop.core.journal.manifest import read_manifest
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_budget import KeptEvents
@@ -45,7 +43,6 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.given_files import as_recording, find_files
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.plugins import register_plugins
@@ -217,22 +214,19 @@ async def connect(
 
 @dataclass(frozen=True)
 class Recording:
-    """What a recording or logs say. `remarks` are sentences about logs: what was read, and what is missing."""
+    """The contents of a recording: its `incidents`, oldest first."""
 
     incidents: tuple[Incident, ...]
-    remarks: tuple[str, ...]
 
 
-def read_recording(path: str | Path, *more: str | Path) -> Recording:
-    """Read a recording, or etcd's logs: files, folders, archives, or `-` for standard input. This blocks.
+def read_recording(path: str | Path) -> Recording:
+    """Read a recording. This call blocks.
 
-    Raises `RecordingError`, whose text says why, and what to do.
+    Raises:
+        RecordingError: The file cannot be read. The message gives the cause and the next step.
     """
-    with TemporaryDirectory(prefix="helios-") as scratch:
-        recording = as_recording(find_files([path, *more]), Path(scratch), lambda _done: None)
-        incidents = tuple(row.incident for row in all_incident_rows(recording, Within()))
-        with opened(recording) as reader:
-            return Recording(incidents, read_manifest(reader).remarks)
+    rows = all_incident_rows(Path(path), Within())
+    return Recording(tuple(row.incident for row in rows))
 
 
 async def _wait_until_connected(monitor: Monitor) -> None:

@@ -1,4 +1,4 @@
-"""SOURCE and its options: a live cluster and how to sign in, the demo cluster, a recording, or logs."""
+"""SOURCE and its options: a live cluster and how to sign in, the demo cluster, or a recording."""
 
 import inspect
 import sys
@@ -14,7 +14,7 @@ from urllib.parse import unquote
 import click
 from click.shell_completion import CompletionItem
 
-from helios_desktop.cli.file_arguments import LOGS_HELP, recording_of_logs, sort_files
+from helios_desktop.cli.file_arguments import single_recording
 from helios_desktop.cli.history import history_for_range
 from helios_desktop.cli.options import Callback, combined, number
 from helios_desktop.cli.output import print_message
@@ -42,7 +42,7 @@ SOURCE_HELP: Final = (
     f"commas, or the name of a saved cluster. {_LOGIN_HELP}\n\n"
     "For etcd, it is etcd://10.0.0.1:2379, ssh://[USER@]HOST, or “etcd” for the one on this machine."
 )
-RECORDING_HELP: Final = f"SOURCE can also be a recording, or {LOGS_HELP}"
+RECORDING_HELP: Final = "SOURCE can also be a recording."
 _FILE_SUFFIXES: Final = frozenset({".log", ".gz", ".xz", ".tar", ".tgz", ".txt", SUFFIX})
 """A name that ends like this is not taken for a host if there is no such file."""
 _FILE_URL: Final = "file://"
@@ -50,25 +50,23 @@ _FILE_URL: Final = "file://"
 
 @dataclass(frozen=True)
 class GivenSource:
-    """What SOURCE and its options stand for: a cluster, a recording, logs, a `helios://` link, or nothing.
+    """What SOURCE and its options stand for: a cluster, a recording, a `helios://` link, or nothing.
 
     Attributes:
-        logs: The paths of logs. Only the window reads them. Other commands get a temporary `recording` of them.
         environment: Passwords and tokens from the environment, by the names of their variables.
     """
 
     cluster: SourceOptions = field(default_factory=SourceOptions)
     demo: DemoOptions = field(default_factory=DemoOptions)
     recording: Path | None = None
-    logs: tuple[Path, ...] = ()
     link: str = ""
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
     reanalyzes: bool = False
 
     @property
     def is_given(self) -> bool:
-        """Whether there are files or a cluster. A link does not count: the user decides what to do with it."""
-        return self.recording is not None or bool(self.logs) or self.cluster.is_given
+        """Whether there is a recording or a cluster. A link does not count: the user decides what to do with it."""
+        return self.recording is not None or self.cluster.is_given
 
     def with_history(
         self, bounds: TimeRange, for_s: float | None, zone: tzinfo | None = None
@@ -96,7 +94,7 @@ class GivenSource:
 
     def check_reanalyze(self, *, reanalyzes: bool) -> None:
         """Raise `click.UsageError` for `--reanalyze` without a recording."""
-        if reanalyzes and (self.recording is None or self.logs):
+        if reanalyzes and self.recording is None:
             raise click.UsageError("--reanalyze works only with a recording; anything else gets the current rules.")
 
     async def resolve(self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None) -> ClusterConfig:
@@ -169,16 +167,7 @@ def optional_source_argument(callback: Callback) -> Callback:
 
 def source_argument(callback: Callback, explanation: str = f"{SOURCE_HELP} {RECORDING_HELP}") -> Callback:
     """Add SOURCE and its options to a command, and pass them as `source`: a live cluster or a recording."""
-
-    async def with_logs(source: GivenSource, **values: Any) -> Any:
-        async with recording_of_logs(source.logs, values) as recording:
-            return await callback(source=GivenSource(recording=recording, logs=source.logs), **values)
-
-    @wraps(callback)
-    def with_recording(source: GivenSource, **values: Any) -> Any:
-        return (with_logs if source.logs else callback)(source=source, **values)
-
-    return _with_source(with_recording, _require_source, explanation)
+    return _with_source(callback, _require_source, explanation)
 
 
 def cluster_argument(callback: Callback) -> Callback:
@@ -244,10 +233,9 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
         return GivenSource(replace(access, name=name))
     if has_access:
         raise click.UsageError(
-            f"{name} is a recording or a log, which needs no authentication. For a cluster of that name, use --connect."
+            f"{name} is a file, which needs no authentication. For a cluster of that name, use --connect."
         )
-    recording, logs = sort_files([_file_name(argument) for argument in (name, *names[1:])])
-    return GivenSource(recording=recording, logs=logs)
+    return GivenSource(recording=single_recording([_file_name(name), *names[1:]]))
 
 
 def _require_source(source: GivenSource) -> None:
@@ -263,11 +251,7 @@ def _require_cluster(source: GivenSource) -> None:
     _require_source(source)
     if source.recording is not None:
         raise click.UsageError(
-            f"{source.recording} is a recording, but a cluster is needed. For a cluster of that name, use --connect."
-        )
-    if source.logs:
-        raise click.UsageError(
-            f"{source.logs[0]} is a file or folder, but a cluster is needed. For a cluster of that name, use --connect."
+            f"{source.recording} is a file, but a cluster is needed. For a cluster of that name, use --connect."
         )
 
 

@@ -7,10 +7,9 @@ from helios_desktop.etcd import choices, rules
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.failures import FAILURE_TEXTS
 from helios_desktop.etcd.live import MEMBERS
-from helios_desktop.etcd.logs import LOGS
 
 ETCD: Final = Plugin(
-    sources=(MEMBERS, LOGS),
+    sources=(MEMBERS,),
     rules=rules,
     adviser=EtcdAdviser(),
     failures=FAILURE_TEXTS,

@@ -48,12 +48,9 @@ class AppInterface(Protocol):
     async def close(self, cluster: OpenCluster) -> None:
         """Stop monitoring a cluster, and tell the user."""
 
-    async def open_recording(self, *paths: Path) -> None:
-        """Load and show a recording or logs, unless the user cancels. The live cluster is still monitored.
-
-        Args:
-            *paths: One recording, or any number of log files and folders.
+    async def open_recording(self, path: Path) -> None:
+        """Load and show a recording, unless the user cancels. The live cluster is still monitored.
 
         Raises:
-            RecordingError: The files cannot be read.
+            RecordingError: The file cannot be read.
         """

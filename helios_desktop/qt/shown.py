@@ -20,17 +20,17 @@ class Live:
 
 @dataclass(frozen=True)
 class File:
-    """A recording, or logs: a cluster without a present.
+    """A recording: a cluster without a present.
 
     Attributes:
         live: The cluster that is still monitored behind the file, if any.
         replay: The end of the file.
-        path: The file that the user named; None for logs.
+        path: The file that the user named.
     """
 
     live: Live | None
     replay: Replay
-    path: Path | None
+    path: Path
 
 
 Content = Live | File
@@ -85,13 +85,13 @@ def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -
 # Transitions
 
 
-def with_file(shown: Shown, replay: Replay, path: Path | None) -> Shown:
+def with_file(shown: Shown, replay: Replay, path: Path) -> Shown:
     """Return the view of a recording.
 
     Args:
         shown: The current view, whose live cluster is kept.
         replay: The open recording.
-        path: The file that the user named; None for logs.
+        path: The file that the user named.
 
     Returns:
         The live cluster itself if the recording is its journal.

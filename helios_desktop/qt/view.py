@@ -19,7 +19,6 @@ from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
@@ -142,11 +141,6 @@ class ViewContext(QObject):
         return source if isinstance(source, Replay) else None
 
     @property
-    def warnings(self) -> Sequence[LogWarning]:
-        """The warnings in the shown logs that no incident explains."""
-        return self.replay.warnings if self.replay else ()
-
-    @property
     def demo(self) -> DemoAccess | None:
         """Access to the demo's gateway while the demo is shown; otherwise None."""
         cluster = self.navigator.cluster
@@ -173,11 +167,6 @@ class ViewContext(QObject):
     def wording(self) -> Wording:
         """The terms for this kind of cluster, such as whether a server is called "gateway" or "member"."""
         return SOURCES[self.latest.source].wording
-
-    @property
-    def has_graphs(self) -> bool:
-        """Whether the shown source has measurements to plot. False for a cluster that is known from log files."""
-        return self.latest.reports_replication
 
     @property
     def viewpoint(self) -> Viewpoint:

@@ -135,17 +135,16 @@ def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> N
     assert started("--demo").screenshot is None
 
 
-def test_source_can_be_a_recording_or_logs(started: Callable[[str], desktop.StartOptions]) -> None:
+def test_source_can_be_a_recording(started: Callable[[str], desktop.StartOptions]) -> None:
     Path("prod").write_text("any file", encoding="utf-8")
     for folder in ("localhost", "etcd", "night"):
         Path(folder).mkdir()
     assert started("absent.helios").request == OpenRequest(recording=Path("absent.helios"), demo=WITH_PAST)
-    for line in ("prod", "night", "./etcd", "-", "prod night"):
-        assert started(line).request == OpenRequest(logs=tuple(map(Path, line.split())), demo=WITH_PAST)
+    for line in ("prod", "night", "./etcd"):
+        assert started(line).request == OpenRequest(recording=Path(line), demo=WITH_PAST)
     with closing(sqlite3.connect("tail")) as database:
         database.execute("CREATE TABLE any (value)")
     assert started("./tail").request == OpenRequest(recording=Path("tail"), demo=WITH_PAST)
-    assert not started("-").request.can_be_forwarded
     for line in ("localhost", "etcd", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
         assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
 

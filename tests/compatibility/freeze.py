@@ -19,7 +19,7 @@ from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.journal.files import new_recording, opened
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.importing import import_logs, write_run
+from helios_desktop.core.recordings.reprocess import write_run
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.state_at import state_at_time
 from helios_desktop.core.system.version import program_version
@@ -30,7 +30,6 @@ from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from tests.replays.lab.replay import RECORDINGS, read_run
-from tests.support.etcd.real_logs import REAL
 from tests.support.fold_driver import captured
 
 ROOT: Final = Path(__file__).parents[2]
@@ -76,7 +75,7 @@ def plain_facts(recording: Path) -> dict[str, object]:
 
 def _write_recording(path: Path, observations: Iterable[Observation]) -> None:
     with new_recording(path) as new:
-        end = write_run(Writer(new.connection), {"cluster": path.stem}, observations, lambda _count: None)
+        end = write_run(Writer(new.connection), {"cluster": path.stem}, list(observations))
         new.finish(end.state.now_ns)
 
 
@@ -91,8 +90,6 @@ def _write_recordings(folder: Path) -> list[Path]:
     save(folder / "etcd.helios", folder / "etcd-part.helios", created_ns, since_ns=since_ns)
     capture = tests / "fixtures" / "captures" / "leader_stopped_election_upstream_wiring.jsonl"
     _write_recording(folder / "helios.helios", captured(capture))
-    logs = REAL / "paused-leader.tar.xz"
-    import_logs([logs], folder / "logs.helios", lambda _done, _total: None)
     demo = ("--demo", "--seed", "1", "--random-faults", "--speed", "30", "--for", "6")
     assert main(("record", *demo, "--out", str(folder / "demo.helios"))) == 0
     return sorted(folder.glob("*.helios"))

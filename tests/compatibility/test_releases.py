@@ -53,7 +53,7 @@ def test_the_version_has_fixtures_and_a_heading_in_the_changelog() -> None:
     assert f"\n## {project_version()}" in (ROOT / "CHANGELOG.md").read_text("utf-8")
 
 
-@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
+@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "demo.helios"])
 async def test_recordings_open_without_a_warning_and_have_their_incident(release: Path, name: str) -> None:
     path = release / name
     with closing(sqlite3.connect(path)) as connection, connection:
@@ -69,7 +69,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     assert path.read_bytes() == before
 
 
-@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
+@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "demo.helios"])
 async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
     path = release / name
     recorded = {incident.key for incident in api.read_recording(path).incidents}

@@ -19,7 +19,6 @@ from helios_desktop.service import cli
 from tests.e2e import without_qt
 from tests.e2e.conftest import own_gateway
 from tests.support.command_line import parse, run
-from tests.support.etcd.real_logs import real_lines
 from tests.support.programs import needs
 
 pytestmark = pytest.mark.slow
@@ -70,8 +69,6 @@ async def test_helios_desktop_commands_in_the_docs_work(
     monkeypatch.chdir(tmp_path)
     for name in ("CONFIG", "DATA", "STATE"):
         monkeypatch.setenv(f"XDG_{name}_HOME", str(tmp_path))
-    for number, lines in enumerate(real_lines("stops").values(), 1):
-        (tmp_path / f"cp{number}.log").write_bytes(b"".join(lines))
     ran = set()
     async with embedded_gateway(seed=11) as gateway:
         saved_cluster = SavedCluster(id="prod-eu", name="prod-eu", addresses=(gateway.url,), username=gateway.username)

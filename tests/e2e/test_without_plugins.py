@@ -35,12 +35,10 @@ print([choice.title for choice in form.choices.buttons], form.choice.title)
         (["check", "ssh://cp1"], "Unsupported scheme “ssh”: use http, https, ws or wss."),
         (["check", "--endpoints", "one:2379"], "--endpoints is for etcd, which this installation does not support."),
         (["incidents", "{}/etcd.helios"], "is a recording of etcd, which this installation cannot read."),
-        (["incidents", "{}/etcd.log"], "is not a recording, and this installation reads no logs."),
     ],
 )
 def test_what_is_etcds_is_refused(arguments: list[str], sentence: str, tmp_path: Path) -> None:
     write_example(tmp_path / "etcd.helios")
-    (tmp_path / "etcd.log").write_text("{}\n")
     code, _out, err = run(["-c", PROGRAM, *(word.format(tmp_path) for word in arguments)], {}, tmp_path)
     assert code != 0
     assert sentence in err

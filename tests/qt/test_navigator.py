@@ -277,7 +277,7 @@ async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incide
 
 @pytest.mark.slow
 async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path) -> None:
-    paths = [tmp_path / "cp1.log", tmp_path / "cp2.log"]
+    paths = [tmp_path / "night.helios"]
     files = [QUrl.fromLocalFile(str(path)) for path in paths]
     for dropped, is_taken in ((files, True), ([QUrl("https://example.com/a.helios")], False)):
         data = QMimeData()

@@ -311,7 +311,7 @@ async def test_tour_of_the_timeline(window: MainWindow, night: FakeCluster) -> N
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ["go-leader-and-two-of-five-killed", "etcd-third-restart", "logs"])
+@pytest.mark.parametrize("name", ["go-leader-and-two-of-five-killed", "etcd-third-restart"])
 async def test_tour_of_a_real_recording(
     hidden_window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
 ) -> None:

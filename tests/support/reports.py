@@ -16,9 +16,7 @@ from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
-from helios_desktop.etcd.logs.observations import observations_of
 from tests.replays.sequences.recording import RECORDINGS, read_recording
-from tests.support.etcd.real_logs import whole_history
 
 ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "https://node1:8443"}
 CHECKPOINT_EVERY = 5_000
@@ -41,9 +39,7 @@ def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | Non
 
 
 def real_recording(folder: Path, name: str) -> Path:
-    """Write a recording of a real cluster: one of `fixtures/sequences`, or for "logs" the logs of stopped members."""
-    if name == "logs":
-        return record(folder / "logs.helios", list(observations_of(whole_history("stops"))))
+    """Write a recording of a real cluster from `fixtures/sequences`."""
     return record(folder / f"{name}.helios", read_recording(RECORDINGS / f"{name}.json.xz").observations)
 
 

@@ -25,7 +25,6 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.core.timeline.hindsight import hindsight
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
@@ -42,7 +41,6 @@ from tests.support.timelines import journal_of
 _PATTERNS: Final = (
     "captures/*.jsonl",
     "etcd/*.jsonl",
-    "etcd_logs/*.tar.xz",
     "lab/*.json.xz",
     "real_faults/*.xz",
     "releases/*/*.helios.xz",
@@ -78,9 +76,6 @@ def fixture_observations(fixture: Path, scratch: Path) -> Sequence[Observation]:
 
 
 def _as_journal(fixture: Path, scratch: Path) -> Path:
-    if fixture.parent.name == "etcd_logs":
-        return as_recording([fixture], scratch, _ignore_progress)
-
     path = scratch / "recording.helios"
     if fixture.name.endswith(".helios.xz"):
         path.write_bytes(lzma.decompress(fixture.read_bytes()))

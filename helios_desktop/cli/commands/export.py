@@ -81,7 +81,7 @@ class ExportOptions:
 _PRINTED_AT_ONCE: Final = 1_000_000  # characters
 _FORMAT_NAMES: Final = FORMATS | {"jsonl": Format.EVENTS}
 _SOURCE_HELP: Final = (
-    "SOURCE is a recording, etcd's logs, or the name or address of a cluster that the window has recorded. "
+    "SOURCE is a recording, or the name or address of a cluster that the window has recorded. "
     "For --user, TLS and --demo, see “helios-desktop --help”."
 )
 export_options: Final = shared.combined(
@@ -168,7 +168,6 @@ async def command(*, source: GivenSource, file_format: str | None, bounds: TimeR
       helios-desktop export node1:8080 --user admin --for 10m --out live.json
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
     chosen = _choose_format(file_format, values["path"])
-    values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
     async with open_source(source, options) as origin:

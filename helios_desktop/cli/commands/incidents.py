@@ -25,18 +25,16 @@ from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import RangeChecks, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range
-from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import duration_text, log_time_text
+from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
-from helios_desktop.core.sources.log_warnings import WARNINGS_TITLE, LogWarning, read_warnings
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import Progress
-from helios_protocol.timestamps import NS, format_timestamp
+from helios_protocol.timestamps import NS
 
 
 @dataclass(frozen=True)
@@ -62,7 +60,7 @@ class IncidentsOptions:
 async def command(
     *, source: GivenSource, as_json: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
 ) -> int:
-    """Print the incidents of a cluster, a recording or logs.
+    """Print the incidents of a cluster or a recording.
 
     Each has one line. If its faults followed each other, each later one has a line that begins with "then".
     A live cluster is watched until Ctrl-C. With --since, it prints the past and what still lasts, and exits.
@@ -127,32 +125,24 @@ async def incidents_of_recording(
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
-    def read(progress: Progress) -> tuple[list[IncidentRow], RangeChecks | None, list[LogWarning]]:
+    def read(progress: Progress) -> tuple[list[IncidentRow], RangeChecks | None]:
         within = resolve_range(path, options.bounds, None)
         job = Job(progress)
-        with opened(path) as reader:
-            warnings = read_warnings(reader.meta(), within.since_ns, within.until_ns)
         if rows := all_incident_rows(path, within):
-            return rows, None, warnings
+            return rows, None
         with read_range(path, within.since_ns, within.until_ns, job) as recorded:
             curves = checked_curves(recorded.span, recorded.summary.end.source)
             recorded.fill(curves, job)
-            return [], what_was_checked(recorded.summary, curves), warnings
+            return [], what_was_checked(recorded.summary, curves)
 
-    rows, checked, warnings = await run_job(read, "reading", err=err)
+    rows, checked = await run_job(read, "reading", err=err)
     if not rows:
-        verdict = "warnings, but no incidents" if warnings else "no incidents"
-        messages = [verdict] if checked is None else [f"{verdict} {checked.lines[0]}", *checked.lines[1:]]
+        messages = ["no incidents"] if checked is None else [f"no incidents {checked.lines[0]}", *checked.lines[1:]]
         for message in messages:
             print_message(err, escaped(message))
 
-    lines = list(_past_lines(rows, out, as_json=options.as_json, colour=colour))
-    if options.as_json:
-        lines += [json_text(_warning_record(warning), out) for warning in warnings]
+    lines = _past_lines(rows, out, as_json=options.as_json, colour=colour)
     write_all(line_stream(out, as_json=options.as_json, colour=colour), lines)
-    if warnings and not options.as_json:
-        print_message(err, f"{WARNINGS_TITLE}:")
-        write_all(err, (f"  {escaped(warning.line(partial(log_time_text, zone=None)))}" for warning in warnings))
     return ExitCode.SUCCESS
 
 
@@ -178,20 +168,6 @@ def _record(row: IncidentRow) -> dict[str, object]:
         "summary": row.summary,
         **row.incident.record(),
         "duration_s": row.duration_ns / NS,
-    }
-
-
-def _warning_record(warning: LogWarning) -> dict[str, object]:
-    """Return the warning as a JSON object. Its keys are a contract."""
-    return {
-        "type": "log_warning",
-        "node_id": warning.member or None,
-        "level": warning.level,
-        "message": warning.message,
-        "count": warning.count,
-        "first": format_timestamp(warning.first_ns),
-        "last": format_timestamp(warning.last_ns),
-        "worst_s": warning.worst_ns / NS or None,
     }
 
 

@@ -11,7 +11,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.file_arguments import given_logs, recording_argument
+from helios_desktop.cli.file_arguments import recording_argument
 from helios_desktop.cli.output import run_job
 from helios_desktop.cli.recordings import check_new_file, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -51,7 +51,7 @@ async def command(*, bounds: TimeRange, last_ns: int | None, **values: Any) -> i
         if not bounds.is_open:
             raise click.UsageError("use either --last, or --since and --until, not both.")
         bounds = TimeRange(since=BeforeEnd(last_ns))
-    if bounds.is_open and not given_logs.get():
+    if bounds.is_open:
         raise click.UsageError("no part given: use --last, or --since and --until.")
     options = TrimOptions(bounds=bounds, **values)
     return await trim(options, now_ns=make_clock()(), err=sys.stderr)

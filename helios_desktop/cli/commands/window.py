@@ -91,7 +91,7 @@ def command(
 ) -> int | Coroutine[Any, Any, int]:
     """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
-    It opens a window, or runs in the terminal if there is no display. It also shows recordings, etcd and etcd's logs.
+    It opens a window, or runs in the terminal if there is no display. It also shows recordings and etcd.
 
     \b
     Examples:
@@ -100,7 +100,6 @@ def command(
       helios-desktop node1:8080 --user admin      a Helios gateway
       helios-desktop export prod --out night.csv  what the window recorded
       helios-desktop ssh://admin@cp1              a live etcd, over SSH
-      helios-desktop cp1.log cp2.log cp3.log      etcd's logs of an incident
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
     # It returns the exit code of the window, or the coroutine that shows `source` in the terminal instead.
     if screenshot is None and (after_s is not None or size is not None):
@@ -141,7 +140,6 @@ def command(
         demo=source.demo,
         recording=source.recording,
         link=source.link,
-        logs=source.logs,
         since_ns=since_ns,
         reanalyzes=reanalyzes,
     )
@@ -173,7 +171,7 @@ def _without_display(source: GivenSource, for_s: float | None, since_ns: int | N
 
 async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: int | None) -> int:
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
-    if source.recording is not None or source.logs:
+    if source.recording is not None:
         return await _show_files_in_terminal(source)
 
     has_terminal = _has_terminal()

@@ -47,6 +47,7 @@ from helios_desktop.core.model.observation import (
     CONNECTED,
     FAILED,
     HELIOS_SOURCE,
+    LOG_SOURCE,
     RECEIVING,
     Cause,
     ConnectionChange,
@@ -122,8 +123,8 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
     except DECODE_ERRORS:
         return state, ()
-    if change is not None and change.phase is Phase.CLOSED and state.has_hindsight:
-        return view.end_hindsight(state), ()
+    if _is_log_import(state, observation, change):
+        return state, ()
 
     state = _with_room_for(state, observation.observer)
     before = _observer(state, observation.observer, "" if change is None else change.source)
@@ -140,7 +141,7 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     state, later_events = compare_with_last_run(state, view_events, observation)
 
     events = [*identity_events, *received, *gap_events, *inferred, *rises, *completed, *later_events]
-    return _remember(state, _timed(state, events), before.name, missing)
+    return _remember(state, events, before.name, missing)
 
 
 # --- The stages -------------------------------------------------------------------------------------------------------
@@ -263,15 +264,14 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
 # --- Their helpers ----------------------------------------------------------------------------------------------------
 
 
-def _timed(state: ClusterState, events: list[Event]) -> list[Event]:
-    """With hindsight, an event happened when it is observed, and not at some time since the last report."""
-    if not state.has_hindsight:
-        return events
-    return [event if _is_unseen_election(event) else replace(event, after_ns=event.at_ns) for event in events]
+def _is_log_import(state: ClusterState, observation: Observation, change: ConnectionChange | None) -> bool:
+    """Return whether an observation was imported from etcd logs, which this version ignores.
 
-
-def _is_unseen_election(event: Event) -> bool:
-    return event.type == "leader_change" and event.after_ns is None and event.follows_gap
+    Before 0.9.0, a live recording could start with such an import. It ended with one `Phase.CLOSED` without a source.
+    """
+    if change is None:
+        return observation.kind is Kind.LOG
+    return change.source == LOG_SOURCE or (change == ConnectionChange(Phase.CLOSED) and not state.observers)
 
 
 def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
@@ -369,7 +369,7 @@ def _connection_events(
 ) -> list[Event]:
     old = before.connection
     is_same = (change.phase, change.cause, change.attempt) == (old.phase, old.cause, old.attempt)
-    if is_same or not before.capabilities.has_connection or state.is_removed(before):
+    if is_same or state.is_removed(before):
         return []
 
     event_types = []
@@ -424,7 +424,7 @@ def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observatio
 def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     """Apply a tick: update rates, detect timeouts, and compute the view."""
     now_ns = observation.received_ns
-    suspension = None if state.has_hindsight else inferred_events.monitor_suspended(state, observation)
+    suspension = inferred_events.monitor_suspended(state, observation) if state.observers else None
     events = [event for event in (inferred_events.clock_changed(observation), suspension) if event is not None]
 
     changed_observers: dict[str, ObserverState] = {}
@@ -453,7 +453,7 @@ def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
         state = replace(state, observers={**state.observers, **changed_observers})
     state, gap_events = track_removals(state, observation)
     state, view_events = view.update_view(state, observation)
-    return state, (*events, *gap_events, *_timed(state, view_events))
+    return state, (*events, *gap_events, *view_events)
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

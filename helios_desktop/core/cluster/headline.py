@@ -63,8 +63,6 @@ def sum_up(facts: Facts, findings: Sequence[Finding], votes: Votes, tolerance: i
     """
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if not problems:
-        if facts.evidence.capabilities.has_hindsight:
-            return _without_logged_problem(facts)
         if facts.state.watches_only_removed:
             return _UNWATCHED
         summary = _without_problem(facts, tolerance)
@@ -147,8 +145,7 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
             detail = connection.detail.removeprefix(f"{observer.name}: ")
             failure = str(explain(cause, detail, observer.server, connection.diagnosis))
             advice = adviser_of([observer]).missing_status(observer.report) if is_live else ""
-            proof = " ".join(condition.text for condition in observer.report.conditions)
-            names_by_text.setdefault(proof or advice or failure, []).append(observer.name)
+            names_by_text.setdefault(advice or failure, []).append(observer.name)
 
     sentences = [f"{members_text(names)}: {text}" for text, names in names_by_text.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
@@ -234,23 +231,6 @@ def _may_go_on(incident: Incident, facts: Facts) -> bool:
     """Return whether an incident has no finding only because the reports that showed it are missing."""
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
     return not all(RULES[span.cause].is_visible(facts, span.node) for span in spans if span.cause in RULES)
-
-
-def _without_logged_problem(facts: Facts) -> Summary:
-    """Logs never prove that the cluster is healthy, because they do not show writes that work."""
-    evidence = facts.evidence
-    leader = facts.leadership.leader
-    if not evidence.valid_observers:
-        return Summary(Health.UNKNOWN, "Unknown", "The logs do not show the state of any member at this time.")
-    if leader is None:
-        text = "An election is in progress." if facts.leadership.exists is False else "The logs show no leader."
-        return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
-
-    detail = f"{leader} is leader."
-    nodes_without_log = [node for node in facts.members if node not in evidence.valid_observers]
-    if nodes_without_log:
-        detail += f" There is no log of {members_text(nodes_without_log)} for this time."
-    return Summary(Health.UNKNOWN, "No fault logged", f"{detail} {facts.writes.text}")
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:

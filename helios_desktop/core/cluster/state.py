@@ -634,7 +634,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         recent_findings: The last finding of each rule about each member, for `Facts.recent`.
         last_tick: None before the first tick. Ticks come once per second, so missing seconds mean that the monitor was
             suspended.
-        logged_until_ns: The time before this is known only from logs; None if the monitor did not begin with them.
+        logged_until_ns: Only in recordings from before 0.9.0: the end of the history imported from etcd logs.
         late_ns: When a tick was last late; 0 for never.
         last_sleep: The last period without ticks, if any. See `lateness.py`.
         last_seen: The facts of the run before this one that were not compared with a report yet.
@@ -682,29 +682,6 @@ class ClusterState(Struct, frozen=True, gc=False):
     def noun(self) -> str:
         """What this kind of cluster consists of, in texts for the user: Helios has a "node", and etcd a "member"."""
         return "member" if self.server == "member" else "node"
-
-    @property
-    def names_by_id(self) -> dict[str, str]:
-        """The member names by `ListedMember.member_id`, the id in logs. Members named by that id are left out."""
-        return {member.member_id: node for node, member in self.members.items() if member.member_id != node}
-
-    @property
-    def has_hindsight(self) -> bool:
-        """Whether the state comes from log files, not from live reports. See `Capabilities.has_hindsight`."""
-        return any(observer.capabilities.has_hindsight for observer in self.observers.values())
-
-    @property
-    def has_connections(self) -> bool:
-        """Whether all observers use connections, as opposed to log files. True if there is no observer."""
-        return all(observer.capabilities.has_connection for observer in self.observers.values())
-
-    @property
-    def reports_replication(self) -> bool:
-        """Whether all observed servers can report log indices and peer contacts; True if there are no servers.
-
-        Replication lag, the state of links and whether writes work are derived from these reports.
-        """
-        return all(observer.capabilities.reports_replication for observer in self.observers.values())
 
     @property
     def lists_servers(self) -> bool:
@@ -763,7 +740,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     def is_removed(self, observer: ObserverState) -> bool:
         """Return whether a connection leads to a node that was a member, in any run, and no longer is."""
         node = self.last_known_node(observer)
-        if node in self.members or not self.last_known_members or not observer.capabilities.has_connection:
+        if node in self.members or not self.last_known_members:
             return False
         if self.last_seen is not None and node in self.last_seen.members:
             return False  # the first list of a run can be outdated, or that of another cluster
@@ -809,9 +786,9 @@ def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
 def is_state_old(state: ClusterState, now_ns: EpochNs) -> bool:
     """Return whether the last observation, ticks included, was more than `STALE_AFTER_NS` before `now_ns`.
 
-    An old state must not be shown as current. A state from log files (`has_hindsight`) is never old.
+    An old state must not be shown as current.
     """
-    return now_ns - state.now_ns > STALE_AFTER_NS and not state.has_hindsight
+    return now_ns - state.now_ns > STALE_AFTER_NS
 
 
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:

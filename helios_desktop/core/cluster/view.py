@@ -18,7 +18,6 @@ from helios_desktop.core.cluster.health.leader import Leadership, election_time_
 from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
 from helios_desktop.core.cluster.health.outages import update_outages
-from helios_desktop.core.cluster.health.proved import assess_from_logs, proved_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
 from helios_desktop.core.cluster.health.withdrawals import restore_guesses, withdraw_guesses
@@ -55,7 +54,7 @@ from helios_desktop.core.model.health import (
     Writes,
 )
 from helios_desktop.core.model.incident import Votes
-from helios_desktop.core.model.observation import MONITOR, Cause, Kind, Observation
+from helios_desktop.core.model.observation import Cause, Kind, Observation
 from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
@@ -89,7 +88,7 @@ def after_report(
     for restart in _restarts(state, old, new):
         state = _with_restart(state, restart)
     has_status = new.status is not old.status and new.status is not None
-    if has_status and not after.capabilities.has_hindsight:
+    if has_status:
         state, events = _check_for_data_loss(state, before, after, observation)
 
     if has_status or new.members is not old.members:
@@ -144,7 +143,7 @@ def _check_for_data_loss(
 def _is_update_due(state: ClusterState, before: ObserverState, after: ObserverState, *, has_status: bool) -> bool:
     """Return whether a report must not wait for the next tick."""
     is_view_old = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
-    return is_view_old or after.report.conditions is not before.report.conditions or _shape(before) != _shape(after)
+    return is_view_old or _shape(before) != _shape(after)
 
 
 def _updated_ns(state: ClusterState) -> int:
@@ -202,27 +201,6 @@ def reset_cluster(state: ClusterState) -> ClusterState:
     )
 
 
-def end_hindsight(state: ClusterState) -> ClusterState:
-    """Return the state with which live monitoring begins after log files have been read.
-
-    Leaderships, outages, blind spans and role spans are kept, and open incidents and outages continue. Observers and
-    members are forgotten, so that no live report is compared with a logged one and mistaken for a change.
-    """
-    unknown_health = ClusterHealth(members={node: MemberHealth(node) for node in state.members})
-    past = _without_status(replace(state, observers={}), unknown_health)
-    ended_blind_spans = [span for span in state.blind_spans if span.until_ns is not None]
-    incidents = [replace(incident, is_logged=incident.over_ns is not None) for incident in state.open_incidents]
-    return ClusterState(
-        now_ns=state.now_ns,
-        leaderships=past.leaderships,
-        outages=state.outages,
-        blind_spans=(*ended_blind_spans, BlindSpan(state.now_ns)),
-        role_spans=past.role_spans,
-        open_incidents=tuple(incidents),
-        logged_until_ns=state.now_ns,
-    )
-
-
 def update_view(state: ClusterState, observation: Observation, previous: Observation | None = None) -> ViewUpdate:
     """Compute the cluster's health from the reports that are valid at `state.now_ns`.
 
@@ -249,20 +227,13 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
         state = confirm_data_losses(forget_old_changes(state), Evidence(state))
 
     evidence = Evidence(state)
-    has_hindsight = evidence.capabilities.has_hindsight
-    if has_hindsight:
-        leadership, members, verdict = assess_from_logs(evidence)
-    else:
-        leadership = find_leadership(evidence)
-        members = assess_members(evidence, leadership)
-        verdict = judge_writes(evidence, leadership, members)
+    leadership = find_leadership(evidence)
+    members = assess_members(evidence, leadership)
+    verdict = judge_writes(evidence, leadership, members)
 
     spans = _update_leaderships(evidence, leadership)
     is_elected = spans is not state.leaderships and spans[-1].until_ns is None and spans[-1].elected_ns == state.now_ns
-    if has_hindsight:
-        outages = proved_outages(evidence)
-    else:
-        outages = update_outages(evidence, leadership, verdict, is_elected=is_elected)
+    outages = update_outages(evidence, leadership, verdict, is_elected=is_elected)
     writes = track_majority(state.writes, evidence, leadership.leader)
     writes = track_verdict(writes, verdict, state.now_ns)
     nodes = collect_nodes(evidence, leadership.leader, members)
@@ -279,7 +250,7 @@ def update_view(state: ClusterState, observation: Observation, previous: Observa
     if is_tick:
         state, incident_events = update_incidents(state, facts, findings, observation)
         events += incident_events
-    elif state.outages[-1:] != before.outages[-1:] and not has_hindsight:
+    elif state.outages[-1:] != before.outages[-1:]:
         state, incident_events = refresh_outages(state, observation)
         events += incident_events
 
@@ -383,10 +354,7 @@ def _apply_rules(facts: Facts) -> list[Finding]:
     """Return all findings, with one cause per member: the best one."""
     findings: list[Finding] = []
     explained_nodes: set[str] = set()
-    evidence = facts.evidence
     for rule in rules_for(facts.state.source):
-        if evidence.capabilities.has_hindsight and rule.name not in evidence.conditions:
-            continue
         for finding in rule.find(facts, explained_nodes):
             findings.append(finding)
             if rule.scope is Scope.CAUSE and not rule.is_permanent and finding.level is not Health.HEALTHY:
@@ -564,18 +532,8 @@ def _is_hearsay(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -
 
 
 def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observation) -> Event:
-    observer = None
-    if old.leader not in state.health.members:
-        reason = "it was removed"
-    elif state.has_hindsight:
-        # No member has logged anything at this time: they only notice it after their election timeout.
-        reason = "later log lines show that it had no majority by then"
-        observer = MONITOR
-    else:
-        reason = f"no watched {state.noun} has a leader"
-
-    event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, before=None)
-    return event if observer is None else replace(event, observer=observer)
+    reason = f"no watched {state.noun} has a leader" if old.leader in state.health.members else "it was removed"
+    return inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, before=None)
 
 
 def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:

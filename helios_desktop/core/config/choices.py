@@ -22,18 +22,12 @@ _SSH_COMMAND: Final = re.compile(r"\A\s*ssh +")
 
 
 @dataclass(frozen=True)
-class DialogChoice:
-    """The title and the subtitle of a button at the top of the Connect dialog, which selects what to connect to."""
-
-    title: str
-    subtitle: str
-
-
-@dataclass(frozen=True)
-class ConnectChoice(DialogChoice):
+class ConnectChoice:
     """One kind of cluster in the Connect dialog, and how to reach it.
 
     Attributes:
+        title: The text of the radio button.
+        subtitle: The note below the radio button.
         label: The label of the address field.
         example: The placeholder in the address field.
         hint: The help below the address field.
@@ -45,6 +39,8 @@ class ConnectChoice(DialogChoice):
         is_ssh: Its addresses are machines to log in to.
     """
 
+    title: str
+    subtitle: str
     label: str
     example: str
     hint: str
@@ -91,8 +87,6 @@ GATEWAY: Final = ConnectChoice(
 )
 CHOICES: Final = [GATEWAY]
 """Plugins add their own choices to these."""
-LOGS: Final = DialogChoice("Log files", "For a past etcd incident")
-"""This choice has no addresses, so `LogFiles` replaces the form."""
 
 
 def choice_of(addresses: Sequence[Address]) -> ConnectChoice:

@@ -24,7 +24,6 @@ from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, Ending, Fault, Incident, Outage, nodes_of
 from helios_desktop.core.model.sentences import as_sentence, capitalized, members_text
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.context import SHORTEST_GAP_NS
 from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
 from helios_desktop.core.timeline.faults import missing_voters
@@ -165,7 +164,7 @@ class _Account:
             return "No data"
         if not any(state.leaderships for state in self._states):
             return "No leader was reported"
-        return self._doubts[0] if self._doubts else SOURCES[self._end.source].wording.no_incidents
+        return self._doubts[0] if self._doubts else "No incidents"
 
     def _worst_effect(self) -> str:
         main = self._subjects[0]
@@ -185,8 +184,6 @@ class _Account:
         return title if len(self._subjects) == 1 else f"{title} (one of {count_text(len(self._subjects))} incidents)"
 
     def _effect(self, outage: Outage) -> str:
-        if self._end.has_hindsight and outage.is_leaderless:
-            return capitalized(outage.leaderless_effect)
         return capitalized(outage.past_effect if outage.is_harmful else outage.effect, *outage.observed)
 
     # --- Impact -------------------------------------------------------------------------------------------------------
@@ -236,8 +233,6 @@ class _Account:
         if local_outages:
             names = members_text(sorted_names({node for outage in local_outages for node in outage.unobserved}))
             yield f"Without reports from {names or 'the others'}, it is unknown whether the rest could write."
-        elif self._end.has_hindsight:
-            yield "Writes may have been stopped for longer than the logs show."
 
     def _interruption(self, outage: Outage) -> str:
         effect = self._effect(outage) + (outage.for_text or " for an unknown time")

@@ -37,12 +37,10 @@ from helios_desktop.core.model.formatting import (
     signed_text,
 )
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Observation, as_quoted
+from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
-from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import Progress
@@ -120,8 +118,6 @@ def write_report(
     with read_range(source, event_filter.since_ns, event_filter.until_ns, job) as recorded:
         clock = TimeFormatter(zone, *recorded.span)
         context = _template_values(recorded, source, clock, event_filter, job, about=about)
-        warnings = read_warnings(recorded.reader.meta(), event_filter.since_ns, event_filter.until_ns)
-    context["warnings"] = _table(WARNING_COLUMNS, [row.cells(partial(clock.time, digits=0)) for row in warnings])
 
     try:
         with AtomicFile(path) as target:
@@ -203,10 +199,8 @@ def _template_values(
         "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
         "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
         "more_lines": more_lines,
-        "source": SOURCES[summary.end.source].wording.origin or _source_text(summary),
+        "source": _source_text(summary),
         "checked": what_was_checked(summary, check_curves),
-        "remarks": manifest.remarks[:MAX_ROWS],
-        "has_connections": summary.end.has_connections,
         "blind_spot": summary.end.health.blind_spot,
         "events_note": events_note,
         "rows": rows,
@@ -324,10 +318,9 @@ def _with_quotes(event: Event) -> Event:
 
 def _shortened(observation: Observation) -> Observation:
     """Return the observation with at most `MAX_RAW_LENGTH` characters of what the server said."""
-    quote = as_quoted(observation, {})
-    excess = len(quote.text) - MAX_RAW_LENGTH
+    excess = len(observation.text) - MAX_RAW_LENGTH
     more = f"… {count_text(excess)} more characters are in the recording." if excess > 0 else ""
-    return replace(quote, text=quote.text[:MAX_RAW_LENGTH] + more)
+    return replace(observation, text=observation.text[:MAX_RAW_LENGTH] + more)
 
 
 # --- Tables -----------------------------------------------------------------------------------------------------------
@@ -391,8 +384,6 @@ def _source_text(summary: RangeSummary) -> str:
 
 def _origin_text(source: Path, manifest: Manifest, clock: TimeFormatter) -> str:
     report_origin = f"Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
-    if manifest.remarks:
-        return report_origin
     return f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. {report_origin}"
 
 
@@ -435,7 +426,6 @@ def _template() -> Template:
         duration_text=duration_text,
         is_derived=is_derived,
         signs=_SIGNS,
-        warnings_title=WARNINGS_TITLE,
         fits=lambda name: len(name) <= _NAME_LENGTH,
         graph_width=GRAPH_WIDTH,
         graph_height=GRAPH_HEIGHT,

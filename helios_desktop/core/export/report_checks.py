@@ -24,7 +24,6 @@ from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.sentences import members_text, names_text, plural
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS
 
@@ -208,9 +207,8 @@ def _members_text(summary: RangeSummary) -> str:
 
     sentences = []
     if steady_nodes := [node for node in seen_nodes if not unknown_ns[node]]:
-        wording = SOURCES[summary.end.source].wording
         when = "whenever observed" if _gaps_ns(summary) else "throughout"  # nothing is known about the gaps
-        sentences.append(wording.steady.format(members_text(steady_nodes, wording.steady_conjunction), when=when))
+        sentences.append(f"{members_text(steady_nodes)} took part {when}.")
     if partly_seen_nodes := [node for node in seen_nodes if unknown_ns[node]]:
         longest = age_text(max(unknown_ns.values()))
         sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly_seen_nodes)} took part.")
@@ -253,7 +251,7 @@ def _writes_text(summary: RangeSummary) -> str:
     advances = (advance for session in summary.sessions for advance in session.end.writes.advances)
     last_ns = max((advance.at_ns for advance in advances if advance.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:
-        return SOURCES[summary.end.source].wording.no_writes
+        return "No write was seen, so it is unknown whether writes worked."
 
     # Writes can also have turned up after a gap, and nothing is known after the last status.
     end = summary.end

@@ -529,9 +529,6 @@ def chart(
 
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     all_bands = [*missing, *bands(periods, *span)]
-    outages = [band for band in all_bands if band.outage]
-    if outages and not summary.end.reports_replication:  # without graphs, nothing else would show them
-        lanes.append(("No writes", _shades(outages, span, clock)))
 
     colours = member_colours(summary.end.role_spans, nodes)
     during = None if description is None else description.span_ns

@@ -7,7 +7,7 @@ written under a temporary name. `core/recordings/saving.py` decides what is in i
 import os
 import sqlite3
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -34,6 +34,7 @@ from helios_desktop.core.journal.manifest import MANIFEST, Manifest, compute_man
 from helios_desktop.core.journal.missing_source import missing_source
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.observation import LOG_SOURCE
 from helios_desktop.core.system.files import (
     PARTS,
     WAL_SUFFIX,
@@ -48,6 +49,8 @@ from helios_desktop.core.system.version import program_version
 from helios_protocol.timestamps import EpochNs
 from helios_system.portable import join_command
 
+LOGS_REMOVED: Final = "etcd log analysis was removed in 0.9.0; see the changelog (CHANGELOG.md)."
+_CHOOSE_RECORDING: Final = f"Choose a recording, a file named *.helios. Note that {LOGS_REMOVED}"
 _HEADER_BYTES: Final = 100
 _MAGIC: Final = b"SQLite format 3\x00"
 
@@ -81,22 +84,20 @@ def open_reader(path: Path) -> JournalReader:
             reader = stack.enter_context(JournalReader(path))
             reader.meta()  # these are always needed, and their texts can be invalid
             reader.runs()
-            if name := missing_source(reader):
-                advice = "Open it with a complete installation of Helios Desktop."
-                raise RecordingError(f"{path} is a recording of {name}, which this installation cannot read. {advice}")
+            _check_source(reader, path)
             stack.pop_all()
             return reader
     except FAILURES as error:
         raise unreadable(path, error) from error
 
 
-def is_database(path: Path) -> bool:
-    """Return whether `path` is a regular file with an SQLite header, like a recording; False if it is unreadable."""
-    with suppress(OSError, ValueError):
-        if path.is_file():
-            with path.open("rb") as file:
-                return file.read(len(_MAGIC)) == _MAGIC
-    return False
+def _check_source(reader: JournalReader, path: Path) -> None:
+    source = missing_source(reader)
+    if source == LOG_SOURCE:
+        raise RecordingError(f"Cannot open {path}: it was imported from logs, and {LOGS_REMOVED} Open it with 0.8.0.")
+    if source is not None:
+        advice = "Open it with a complete installation of Helios Desktop."
+        raise RecordingError(f"{path} is a recording of {source}, which this installation cannot read. {advice}")
 
 
 def check_recording(path: Path) -> None:
@@ -120,7 +121,7 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
     elif isinstance(error, FileNotFoundError):
         message = f"{path} not found. Check whether it was moved or renamed."
     elif os.path.isdir(path):  # noqa: PTH112 - never raises. For a folder, Windows reports “permission denied”
-        message = f"{path} is a folder. Choose a recording, a file named *.helios."
+        message = f"{path} is a folder. {_CHOOSE_RECORDING}"
     elif isinstance(error, SeparateWalError):
         message = (
             f"Cannot open {path}: {reason_of(error)}. "
@@ -295,7 +296,7 @@ def _check_header(path: Path) -> None:
     if not header:
         raise RecordingError(f"{path} is empty. Choose a recording, a file named *.helios.")
     if not header.startswith(_MAGIC):
-        raise RecordingError(f"{path} is not a Helios Desktop recording. Choose a recording, a file named *.helios.")
+        raise RecordingError(f"{path} is not a Helios Desktop recording. {_CHOOSE_RECORDING}")
     log = Path(f"{path.resolve()}{WAL_SUFFIX}")
     size = path.stat().st_size
     is_logged = header[18:19] == b"\x02"

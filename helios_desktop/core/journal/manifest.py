@@ -63,7 +63,6 @@ class Manifest(Struct, frozen=True):
         notes: The number of bookmarks and notes.
         program: The version that wrote the file; for a journal, the version of the last run.
         created_ns: When the file was saved; for a journal, when its first run began.
-        remarks: For a file made from logs: sentences about what was read, and what is missing.
     """
 
     format: int
@@ -79,7 +78,6 @@ class Manifest(Struct, frozen=True):
     notes: int
     program: str
     created_ns: Int64
-    remarks: tuple[str, ...] = ()
 
 
 def read_manifest(reader: JournalReader) -> Manifest:
@@ -113,7 +111,6 @@ def compute_manifest(reader: JournalReader) -> Manifest:
         notes=len(reader.notes()),
         program=runs[-1].program if runs else "",
         created_ns=runs[0].started_ns if runs else 0,
-        remarks=tuple(meta.get("remarks", "").splitlines()),
     )
 
 

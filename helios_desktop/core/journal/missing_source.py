@@ -1,4 +1,4 @@
-"""Finds out whether a recording is of a source whose plugin is missing. Helios' reader would misread it."""
+"""Detect recordings from a source that this installation has no reader for."""
 
 import zlib
 from contextlib import suppress
@@ -10,11 +10,11 @@ import msgspec
 from helios_desktop.core.journal.errors import DamagedError
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.model.compression import decompress
-from helios_desktop.core.model.observation import Kind, connection_change
+from helios_desktop.core.model.observation import LOG_SOURCE, Kind, connection_change
 from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.json_codec import DECODE_ERRORS
 
-_RELEASED: Final = frozenset({"etcd", "etcd logs"})
+_RELEASED: Final = frozenset({"etcd", LOG_SOURCE})
 """Releases write these names. Any other is that of a later version, whose events are shown as recorded."""
 _MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 _FIRST_OBSERVATIONS: Final = 100
@@ -29,11 +29,14 @@ class _State(msgspec.Struct):
 
 
 def missing_source(reader: JournalReader) -> str | None:
-    """Return the name of a recorded source whose plugin is not installed, such as `etcd`; None if there is none.
+    """Return the name of a recorded source without a reader, such as `LOG_SOURCE`; None if there is none.
 
     A short recording names its source only in its first observations, so these are checked besides the last checkpoint.
     """
     missing = _RELEASED - SOURCES.keys()
+    if reader.meta().get("sources"):
+        # Only live recordings have addresses. They stay readable even if they start with imported logs.
+        missing -= {LOG_SOURCE}
     if not missing:
         return None
     names: list[str] = []

@@ -191,8 +191,6 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     clues: tuple[Clue, ...] = ()
     cause: str = ""
     headline: str = ""
-    variant: str = ""
-    """The key of the rule's variant whose words describe the finding, or ""."""
     label: str = ""
 
 

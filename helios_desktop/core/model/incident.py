@@ -241,15 +241,6 @@ class Outage(Struct, frozen=True, gc=False):
         """`phrase` as a sentence."""
         return as_sentence(self.phrase, *self.observed)
 
-    @property
-    def leaderless_effect(self) -> str:
-        """`there was no leader`, or `the observed members had no leader` unless `is_proved`.
-
-        Use it for an outage known from logs: they only show the time without a leader, and writes may have been
-        stopped for longer.
-        """
-        return "there was no leader" if self.is_proved else "the observed members had no leader"
-
 
 class Ending(StrEnum):
     """Why a fault is over."""
@@ -351,8 +342,6 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     was_leader: bool = False
     detail: str = ""
     value: float | None = None
-    variant: str = ""
-    """See `Finding.variant`."""
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -400,8 +389,6 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     was_leader: bool = False
     detail: str = ""
     value: float | None = None
-    variant: str = ""
-    """See `Finding.variant`."""
 
     @property
     def weight(self) -> tuple[bool, Severity, bool, int]:
@@ -470,8 +457,6 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """What the incident is about, with a suffix if needed to make it unique among open incidents. Part of `key`."""
     opened_ns: EpochNs
     is_closed: bool = False
-    is_logged: bool = False
-    """The incident is known from logs, and not from a monitor."""
 
     # What was observed. It is only ever added to.
     active_ns: EpochNs = 0
@@ -548,9 +533,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def severity(self) -> Severity:
         """The highest severity of the faults and spans so far. Planned work and notes are a NOTICE, and get no alert.
 
-        An outage that `is_serious` makes the incident CRITICAL, unless the incident is known only from logs.
+        An outage that `is_serious` makes the incident CRITICAL.
         """
-        if not self.is_logged and any(outage.is_serious for outage in self.outages):
+        if any(outage.is_serious for outage in self.outages):
             return Severity.CRITICAL
         return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.upheld_spans)])
 
@@ -727,7 +712,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             _what, phrase = self.clauses("")
             return phrase
 
-        is_live_alarm = self.over_ns is None and self.severity is Severity.CRITICAL and not self.is_logged
+        is_live_alarm = self.over_ns is None and self.severity is Severity.CRITICAL
         is_cluster_stopped = outage.is_lasting and outage.certainty is not Certainty.LOCAL
         if is_live_alarm and is_cluster_stopped and self.cause not in _ABOUT_WRITES:
             return f"writes are {outage.verb}"
@@ -757,14 +742,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         if outage is None or outage.ended_ns is None:
             return what, ""
         among = outage.among(self.outages, self.unlisted_outages)
-        if not (self.is_logged and outage.is_leaderless):
-            return what, outage.phrase + among
-
-        phrase = outage.leaderless_effect + outage.for_text + among
-        if all(fault.cause in {"no_leader", "no_quorum_logged"} for fault in self.faults):
-            what = f"{phrase}; {self.main.detail}" if self.main.detail else phrase
-            return what, ""
-        return what, phrase
+        return what, outage.phrase + among
 
     def record(self) -> dict[str, object]:
         """Return the incident as a JSON object, with times in RFC 3339 and None for missing values.

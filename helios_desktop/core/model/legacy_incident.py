@@ -51,8 +51,6 @@ def upgraded_incident(stored: object) -> object:
     last_ns = over_ns or since_ns
 
     word = "for" if old.times == 1 else "on and off for"
-    if stored.get("is_logged") and not stored.get("is_begin_seen"):
-        word += " at least"
     duration = f" {word} {length_text(since_ns, last_ns)}" if last_ns - since_ns >= NS else ""
     present, past = old.phrases
     if stored.get("ending") == "removed":

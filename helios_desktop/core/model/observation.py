@@ -4,7 +4,6 @@ They are the only input of the fold. A live session produces them and a recordin
 them has to know the difference. They contain the raw text, which is decoded whenever it is needed.
 """
 
-import re
 from collections.abc import Mapping
 from enum import StrEnum, auto
 from types import MappingProxyType
@@ -12,10 +11,9 @@ from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
-from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text
-from helios_protocol.timestamps import NS, DurationNs, EpochNs, TimeKind, parse_timestamp
+from helios_protocol.timestamps import NS, DurationNs, EpochNs, TimeKind
 
 STATUS_PERIOD_S: Final = 5.0
 """A Helios gateway sends a status this often (guide, "Status Update")."""
@@ -27,12 +25,11 @@ MAX_SLOWDOWN: Final = 4
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """This is the `observer` of ticks, which come from the monitor itself."""
-_NOT_QUOTED: Final = frozenset({"level", "ts", "msg", "local-member-id"})
-_MEMBER_ID: Final = re.compile(r"\b[0-9a-f]{8,16}\b")
-_MAX_QUOTE: Final = 240
 
 HELIOS_SOURCE: Final = "helios"
 """This is the name of the source of each address and observer that names no other."""
+LOG_SOURCE: Final = "etcd logs"
+"""Source name of the observations that versions before 0.9.0 imported from etcd logs."""
 
 
 class Kind(StrEnum):
@@ -41,7 +38,7 @@ class Kind(StrEnum):
     FRAME = "frame"  # a text frame from the gateway
     SENT = "sent"  # a text frame that we sent: a ping, a subscribe. If we poll: how often we do so from now on
     REST = "rest"  # an HTTP response; `source` names the request
-    LOG = "log"  # a line of a log as JSON, and what follows from it; `source` is its file and number
+    LOG = "log"  # only in recordings from before 0.9.0: an etcd log line as JSON; `source` is its `file:line`
     CONNECTION = "connection"  # a `ConnectionChange` as JSON
     TICK = "tick"  # comes once per second; no text, or a `ClockChange` as JSON. With a `source`: a `LastSeen`
 
@@ -319,44 +316,3 @@ def tick(at_ns: EpochNs, clock_change: ClockChange | None = None) -> Observation
 def clock_change(observation: Observation) -> ClockChange | None:
     """Return how the clock was corrected before a tick; None if it was not. Raises `msgspec.MsgspecError`."""
     return _decode_clock_change(observation.text) if observation.text and not observation.source else None
-
-
-def as_quoted(observation: Observation, names: Mapping[str, str]) -> Observation:
-    """Return an observation with only what the server said.
-
-    The observation of a log line also has our conclusion, and the time of the conclusion: the line of a restart can
-    show an earlier stop. The result has the line's own text and time instead.
-
-    Args:
-        observation: Any observation. Only a log line is changed.
-        names: The names of the members by hexadecimal id, as for `log_line_text`.
-    """
-    if observation.kind is not Kind.LOG:
-        return observation
-    written_ns = parse_timestamp(str(_log_fields(observation).get("ts")))
-    return replace(
-        observation, text=log_line_text(observation, names), received_ns=written_ns or observation.received_ns
-    )
-
-
-def _log_fields(observation: Observation) -> dict[str, object]:
-    try:
-        return msgspec.json.decode(observation.text, type=dict[str, object]) if observation.kind is Kind.LOG else {}
-    except (msgspec.DecodeError, RecursionError, UnicodeError):
-        return {}
-
-
-def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
-    """Return the message of a log line and its first fields, on one line; "" for any other observation.
-
-    Args:
-        observation: An observation of `Kind.LOG`.
-        names: The names of the members by hexadecimal id. Each name is added after its id, in brackets.
-    """
-    line = _log_fields(observation)
-    fields = (f"{key}={value}" for key, value in line.items() if key not in _NOT_QUOTED and not isinstance(value, dict))
-    text = " ".join([str(line.get("msg", "")), *fields])
-    text = " ".join(text.split())
-    if len(text) > _MAX_QUOTE:
-        text = f"{text[:_MAX_QUOTE]}…"
-    return _MEMBER_ID.sub(lambda id_: f"{id_[0]} [{names[id_[0]]}]" if id_[0] in names else id_[0], text)

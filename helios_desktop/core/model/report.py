@@ -12,8 +12,6 @@ from typing import Annotated, Final, Generic, TypeVar
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown, ToolAccess
 from helios_protocol.messages import (
     LAST_TIME_S,
@@ -91,9 +89,6 @@ class Capabilities(Struct, frozen=True, gc=False):
     Attributes:
         server: The noun in messages: "member", or "server" for a gateway, a recorder or the demo server.
         is_own_process: The server is the member itself, so that they run and stop together.
-        has_hindsight: The source reads logs of the past. It reports each change at its true time, and proves all faults
-            and outages itself, as conditions. There is a tick only after a change.
-        has_connection: Reports arrive over a connection, which can fail and has statistics.
         lists_servers: The member list has the addresses of the other servers, so the user needs to name only one.
         detects_freeze: A process that hangs is reported as `Cause.NO_RESPONSE`, so other timeouts are the network's.
         status_period_ns: The time between two statuses.
@@ -105,7 +100,6 @@ class Capabilities(Struct, frozen=True, gc=False):
         reports_candidates: False if `Role.CANDIDATE` only means that a voter knows no leader. That voter may just be
             voting for another member.
         reports_latency: A leader reports the latency of its RPCs.
-        reports_replication: Indices and contacts are reported, from which lag, links, writes and their graphs follow.
         reports_measurements: A `Measurement` is to be expected, which shows pending writes and broken links.
         numbers_messages: Messages are numbered, so that lost messages are counted and not estimated.
         commits_with_half: A leader takes half of an even number of members for a majority.
@@ -114,13 +108,10 @@ class Capabilities(Struct, frozen=True, gc=False):
         dialect: The variant of the protocol, only for display.
         without_metrics: What cannot be seen if a member serves no metrics; "" if the source has no metrics anyway.
         tool: How the cluster's own command line tool reaches the server; None if unknown.
-        layout: How the process is run, in the source's own terms; "" if unknown.
     """
 
     server: str = "server"
     is_own_process: bool = False
-    has_hindsight: bool = False
-    has_connection: bool = True
     lists_servers: bool = False
     detects_freeze: bool = False
     status_period_ns: Annotated[DurationNs, Meta(gt=0)] = STATUS_PERIOD_NS
@@ -131,7 +122,6 @@ class Capabilities(Struct, frozen=True, gc=False):
     names_leader: bool = True
     reports_candidates: bool = True
     reports_latency: bool = True
-    reports_replication: bool = True
     reports_measurements: bool = False
     numbers_messages: bool = False
     commits_with_half: bool = False
@@ -140,7 +130,6 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect: str = ""
     without_metrics: str = ""
     tool: ToolAccess | None = None
-    layout: str = ""
 
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case. Without `reports_candidates`, a candidate is "leaderless"."""
@@ -459,40 +448,6 @@ class Restart(Struct, frozen=True, gc=False):
     new_uptime_ns: DurationNs | None = None
 
 
-class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """A problem that a source has diagnosed from data that no health rule reads. It holds until it is withdrawn.
-
-    `variant`, `is_lost` and `outage` are only for a source with `Capabilities.has_hindsight`.
-
-    Attributes:
-        cause: The name of the rule that has the sentences and the advice.
-        nodes: The affected members; empty for the cluster.
-        text: A sentence with the evidence, in the present tense.
-        evidence: The observations that show the condition, best first.
-        since_ns: When the condition began; None if unknown.
-        is_probable: Another cause would look the same.
-        severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost.
-        detail: What was measured, in a few words.
-        value: The number in `detail`.
-        variant: A key of the rule's `variants`; "" for the usual texts.
-        is_lost: The members take no part in the cluster.
-        outage: The whole time without writes that the condition is about, also while that time lasts.
-    """
-
-    cause: str
-    nodes: tuple[str, ...] = ()
-    text: str
-    evidence: tuple[Observation, ...] = ()
-    since_ns: EpochNs | None = None
-    is_probable: bool = False
-    severity: Severity = Severity.WARNING
-    detail: str = ""
-    value: float | None = None
-    variant: str = ""
-    is_lost: bool = False
-    outage: Outage | None = None
-
-
 class MemberReport(Struct, frozen=True, gc=False):
     """Everything that one server has reported about its member. A part that did not change stays the same object.
 
@@ -525,7 +480,6 @@ class MemberReport(Struct, frozen=True, gc=False):
         metrics: The latest value of each custom metric.
         certificate: The TLS certificate of the server.
         data_hashes: The hashes from the last data comparisons, oldest first.
-        conditions: What the source has itself proved. Conditions count even if the member does not report.
         lacks_ssh_session: sshd has refused the session for the metrics, and no metrics have arrived since.
     """
 
@@ -559,7 +513,6 @@ class MemberReport(Struct, frozen=True, gc=False):
     """The `Metric.mean` of each histogram or summary by name, from the last message with a mean; None before that."""
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
-    conditions: tuple[ProvedCondition, ...] = ()
     lacks_ssh_session: bool = False
 
     def has_role(self, role: Role) -> bool:

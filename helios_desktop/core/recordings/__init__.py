@@ -1,1 +1,1 @@
-"""What can be done with a recording: open, look back, cut, fetch, and import logs. `journal/` has the file."""
+"""Open, replay, trim and fetch recordings. The file format is in `journal/`."""

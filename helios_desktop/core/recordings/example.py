@@ -14,7 +14,7 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.recordings.importing import write_run
+from helios_desktop.core.recordings.reprocess import write_run
 
 
 def write_example(path: Path) -> Incident:
@@ -28,6 +28,6 @@ def write_example(path: Path) -> Incident:
     observations = msgspec.json.decode(data, type=list[Observation])
     meta = {"cluster": "Example: etcd with a slow disk"}
     with closing(open_journal(path)) as connection:
-        projection = write_run(Writer(connection), meta, observations, lambda _count: None)
+        projection = write_run(Writer(connection), meta, observations)
     events = projection.log.events(projection.log.first)
     return [event.body for event in events if isinstance(event.body, Incident)][-1]

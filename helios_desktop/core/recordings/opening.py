@@ -101,7 +101,7 @@ class Opener:
                 raise
 
         found = await run(work)
-        remarks = (*found.manifest.remarks, *filter(None, [found.remark]))
+        remarks = (found.remark,) if found.remark else ()
         try:
             replay = await open_replay(found.path, replace(config_of_recording(found.manifest, path), remarks=remarks))
         except EmptyError:

@@ -3,7 +3,7 @@
 A slice that begins in the middle of a run needs the state before it: from a checkpoint, or by folding the earlier part.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Final
@@ -30,6 +30,7 @@ from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint
+from helios_desktop.core.system.version import program_version
 
 _BATCH: Final = 1_000
 """`OnProgress` is called once per this many observations."""
@@ -201,6 +202,26 @@ class RunWriter:
         self._waiting = []
         self._writer.write(items)
         self._on_progress(len(items))
+
+
+def write_run(writer: Writer, meta: Mapping[str, str], observations: Sequence[Observation]) -> ClusterProjection:
+    """Fold observations, write them as a complete run, and return the final projection.
+
+    Args:
+        writer: The writer of a new recording.
+        meta: Entries for the `meta` table, such as "cluster".
+        observations: At least one observation, sorted by time.
+    """
+    started_ns = observations[0].received_ns
+    projection = blank_projection(started_ns, 1)
+    writer.describe(meta)
+    writer.begin_run(started_ns, projection.log.start, program_version(), FOLD_VERSION)
+
+    run = RunWriter(writer, projection, on_progress=lambda _count: None)
+    run.add(observations)
+    run.finish()
+    writer.end_run(projection.state.now_ns)
+    return projection
 
 
 def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:

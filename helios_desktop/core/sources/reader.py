@@ -28,7 +28,6 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
         is_error: The observation is a response with an error status.
         is_partly_parsed: Parts of the message had a wrong type or were too large, and are left out.
         is_out_of_order: The message was ignored, because it is a duplicate or older than the known state.
-        is_status_withdrawn: The last status was true until now, and nothing is known from now on.
         rtt_ns: The round-trip time that this observation measured, or None.
         clock_offset_ns: The server's clock minus ours; None if unknown. It is used only if `rtt_ns` is not None.
         frame: The message that was received. It becomes an event, unless it `is_repeated`.
@@ -49,7 +48,6 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
     is_error: bool = False
     is_partly_parsed: bool = False
     is_out_of_order: bool = False
-    is_status_withdrawn: bool = False
     rtt_ns: DurationNs | None = None
     clock_offset_ns: OffsetNs | None = None
     frame: DecodedFrame | None = None

@@ -10,7 +10,7 @@ from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.net.address import OTHER_PORTS, Address
 from helios_desktop.core.sources.net.proxies import PROXY_FINDERS
 from helios_desktop.core.sources.readers import READERS
-from helios_desktop.core.sources.source import FileSource, LiveSource, MemberSource, Source
+from helios_desktop.core.sources.source import LiveSource, MemberSource, Source
 
 SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
 LIVE_SOURCES: Final[dict[str, LiveSource]] = {HELIOS.name: HELIOS}
@@ -31,11 +31,6 @@ def add_source(source: Source) -> None:
             PROXY_FINDERS[source.name] = source.find_proxy
 
 
-def file_source() -> FileSource | None:
-    """Return the source that reads log files; None if no plugin has one."""
-    return next((source for source in SOURCES.values() if isinstance(source, FileSource)), None)
-
-
 def member_source() -> MemberSource | None:
     """Return the source that `--endpoints` and SSH are for; None if no plugin has one."""
     return next((source for source in SOURCES.values() if isinstance(source, MemberSource)), None)
@@ -44,12 +39,11 @@ def member_source() -> MemberSource | None:
 def is_message(observation: Observation) -> bool:
     """Return whether an observation counts as a message from the cluster.
 
-    Frames, log observations and REST responses count, except for the responses of a Helios gateway's
-    admin API (`BODY_TYPES`).
+    Frames and REST responses count, except for the responses of a Helios gateway's admin API (`BODY_TYPES`).
     """
     if observation.kind is Kind.REST:
         return observation.source.partition("?")[0] not in BODY_TYPES
-    return observation.kind in {Kind.FRAME, Kind.LOG}
+    return observation.kind is Kind.FRAME
 
 
 def source_of_scheme(scheme: str) -> LiveSource | None:

@@ -37,7 +37,6 @@ from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.report import Role, role_of
 from helios_desktop.core.model.sentences import as_sentence, members_text, names_text
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.timeline.fault_bars import has_bar
 from helios_desktop.core.timeline.faults import END_UNKNOWN, rows_of_incident
 from helios_desktop.core.timeline.grouping import ELECTION_PAUSE_NS
@@ -181,8 +180,6 @@ class Context:
         self._blind_spans = {}
 
         for state in ends:
-            if not self._run_ends_ns:
-                self._start_text = SOURCES[state.source].wording.begin or self._start_text
             self._run_ends_ns.append(state.now_ns)
             self._cut_rises |= _lasting_rises(state)
             self._blind_spans |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}

@@ -93,7 +93,7 @@ class IncidentDescription:
         """The whole description as plain text, for a chat or a ticket."""
         steps = [f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps]
         marks = [f"{time_text(mark.at_ns, self.zone)} {_joined(mark.what, mark.more)}" for mark in self.marks]
-        evidence = [f"{_joined(line.what, line.more)}\n    {line.citation}".rstrip() for line in self.evidence]
+        evidence = [_joined(line.what, line.more) for line in self.evidence]
         sections = {
             "Impact on writes": [_joined(*self.impact)],
             "What to do": steps,
@@ -160,7 +160,7 @@ def describe_incident(
         marks=_marks(row, elections, zone),
         evidence=evidence_of(incident, state, zone),
         steps=(*steps[:1], *quorum_steps, *steps[1:]),
-        graphs=() if incident.is_logged else _graphs(incident, parts, state),
+        graphs=_graphs(incident, parts, state),
         is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
         zone=zone,
     )

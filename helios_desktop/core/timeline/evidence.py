@@ -14,7 +14,7 @@ from helios_desktop.core.model.incident import (
     Clue,
     Incident,
 )
-from helios_desktop.core.model.observation import Kind, Observation, log_line_text
+from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import members_text
 from helios_protocol.names import sorted_names
 
@@ -30,21 +30,14 @@ class EvidenceLine(NamedTuple):
     Attributes:
         what: The time and the first sentence.
         more: Further sentences, or "".
-        source: Where `message` comes from, such as a log file and line; "" without a message.
+        source: Where `message` comes from, such as "message of node1"; "" without a message.
         message: The raw message; None if the evidence is that messages are missing.
-        quote: The beginning of the log line; "" for any other message.
     """
 
     what: str
     more: str = ""
     source: str = ""
     message: Observation | None = None
-    quote: str = ""
-
-    @property
-    def citation(self) -> str:
-        """The quoted log line after its file and line number; "" for any other message."""
-        return f"{self.source}: {self.quote}" if self.quote else ""
 
 
 class _Candidate(NamedTuple):
@@ -73,10 +66,7 @@ def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Ev
             addition = f"The same applies to {members_text(names)}{when}."
 
         source = _source(first.message, state)
-        quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
-        if quote and any(candidate.line.source == source for candidate in candidates):
-            continue  # each log line is quoted only once
-        line = EvidenceLine(what + stop.strip(), more, source, first.message, quote)
+        line = EvidenceLine(what + stop.strip(), more, source, first.message)
         candidates.append(_Candidate(at_ns, line, addition))
 
     further_causes = len({fault.cause for fault in incident.faults}) - 1

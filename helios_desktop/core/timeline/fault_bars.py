@@ -5,7 +5,6 @@ from collections.abc import Iterable
 from operator import attrgetter
 from typing import NamedTuple
 
-from helios_desktop.core.cluster.incidents.title import rule_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
@@ -89,6 +88,6 @@ def _word(row: Row) -> str:
     fault = row.fault
     if fault is None:
         return "no writes"
-    label = rule_of([fault]).label if fault.cause in RULES else fault.cause
+    label = RULES[fault.cause].label if fault.cause in RULES else fault.cause
     word = label[:1].lower() + label[1:]
     return f"probably {word}" if fault.is_probable else word

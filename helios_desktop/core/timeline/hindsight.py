@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.roles import leadership_at
 from helios_desktop.core.cluster.incidents.faults import covered_ns
-from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase, rule_of
+from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, assess
@@ -159,7 +159,7 @@ def fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
 
 def _finding(fault: Fault) -> Finding:
     (text,) = fault_phrases([fault])
-    label = rule_of([fault]).label if fault.cause in RULES else fault.cause_text
+    label = RULES[fault.cause].label if fault.cause in RULES else fault.cause_text
     return Finding(
         nodes=nodes_of([fault]),
         text=f"{text}.",
@@ -250,9 +250,8 @@ def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: b
     is_working = health.writes in (Writes.WORKING, Writes.IDLE)
     if is_whole and is_working and health.level is not Health.UNKNOWN:
         return replace(health, level=Health.HEALTHY, headline="The cluster was healthy")
-    if is_working or (health.leader and state.has_hindsight):
-        headline = "No fault was logged" if state.has_hindsight else "No fault was seen"
-        return replace(health, level=Health.UNKNOWN, headline=headline, is_partial=is_working)
+    if is_working:
+        return replace(health, level=Health.UNKNOWN, headline="No fault was seen", is_partial=True)
     headline = "Nothing was reported" if is_unseen else "The health was unknown"
     return replace(health, level=Health.UNKNOWN, headline=headline, is_partial=False)
 

@@ -34,7 +34,7 @@ def impact_of(incident: Incident, state: ClusterState, zone: Zone, length_ns: in
 def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
     """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
     outage = incident.outage
-    if outage is None or incident.is_logged or outage.may_be_over:
+    if outage is None or outage.may_be_over:
         return None
     if outage.ended_ns is not None:
         among = outage.among(incident.outages, incident.unlisted_outages)
@@ -70,12 +70,7 @@ def _overall_impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> 
         phases.append((slow_since_ns, f"{slow} for at least {age_text(proved_ns)}"))
 
     if outage is not None:
-        if incident.is_logged and outage.is_leaderless:
-            verb = "no leader"
-        elif outage.has_minimum or outage.is_lasting:
-            verb = outage.verb
-        else:
-            verb = "possibly paused"
+        verb = outage.verb if outage.has_minimum or outage.is_lasting else "possibly paused"
         where = f" on {outage.observed_text}" if outage.certainty is Certainty.LOCAL else ""
         phases.append((outage.began_ns.latest, f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
@@ -96,10 +91,6 @@ def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
         return Statement("Unknown.", WITHDRAWAL)
     if incident.main.is_proved_stop and votes is not None and not votes.left:
         return Statement("Stopped while the whole cluster was down.")
-    if incident.is_logged and votes is not None and votes.left < votes.quorum:
-        return Statement("Probably stopped.", "Too few members were left for a quorum.")
-    if incident.is_logged:
-        return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
     if not incident.wrote:
         reason = f"No write {'has been' if is_lasting else 'was'} seen during this period."
         return Statement("Unknown.", reason if is_complete else "")
@@ -127,8 +118,6 @@ def _outage_note(outage: Outage, incident: Incident) -> str:
     if incident.outage_count > 1:
         which = "one" if any(other.longest_ns is None for other in incident.outages) else "the longest"
         return f"That was {which} of {incident.outage_count} interruptions."
-    if incident.is_logged:
-        return "Writes were stopped for at least that long." if outage.is_leaderless else ""
     if outage.is_refused:
         return "The graph counts refused writes as commits."
     if outage.is_unapplied and not outage.is_leaderless:

@@ -27,7 +27,7 @@ _METRICS_DUE_NS: Final = 8 * NS
 
 
 class EtcdAdviser(Adviser):
-    """Advises on etcd, live or from its logs."""
+    """Supplies etcd's commands and documentation links for advice."""
 
     def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
         """Add etcdctl, the log of the distribution, and the logins that have worked."""

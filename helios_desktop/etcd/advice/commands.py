@@ -9,16 +9,13 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, ToolQuery
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.model.report import Role
-from helios_desktop.etcd.distributions import programs_of_layout
 from helios_desktop.etcd.live import MEMBERS
 from helios_desktop.etcd.live.etcdctl import advice_programs
-from helios_desktop.etcd.logs import LOGS
 
 QUERIES: Final[dict[str, str]] = {
     ToolQuery.MEMBER_LIST: "{etcdctl} member list -w table",
     ToolQuery.STATUS: "{etcdctl} endpoint status --cluster -w table",
 }
-_PROGRAMS: Final = {MEMBERS.name: advice_programs, LOGS.name: programs_of_layout}
 _SSH_SETTINGS: Final = ("User", "Port", "HostName", "HostKeyAlias", "ProxyJump")
 _SSH_VALUE: Final = re.compile(r"[\w:\[][\w.:@,/\[\]-]{0,500}", re.ASCII)
 _FOR_ROOT: Final = ("journalctl ", "dmesg ", "nft ", "ss ")
@@ -33,7 +30,7 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""
     server = _best_server(state, nodes)
-    programs = _PROGRAMS[server.source](server.capabilities, period)
+    programs = advice_programs(server.capabilities, period)
     tool = server.capabilities.tool
     tool_login = _ssh_arguments(tool)
     if tool is not None and tool.host and not tool_login:
@@ -69,7 +66,7 @@ def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
         member = state.health.members.get(observer.node or "")
         is_unfit = member is None or member.is_lost or member.role is Role.LEARNER
         is_leader = member is not None and member.role is Role.LEADER
-        is_foreign = observer.source not in _PROGRAMS
+        is_foreign = observer.source != MEMBERS.name
         return is_foreign, observer.is_down, is_unfit, observer.node in nodes, is_leader, observer.name
 
     return min(state.observers.values(), key=doubts)

@@ -87,7 +87,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
 
     Raises:
         StartError: The screenshot cannot be written, or there was an internal error while it was made.
-        RecordingError: The files cannot be opened. Without a terminal, the window shows this instead.
+        RecordingError: The recording cannot be opened. Without a terminal, the window shows this instead.
         ResolveError: The cluster cannot be resolved. Without a terminal, only a wrong option is raised.
     """
     app = QApplication([PROGRAM])
@@ -95,7 +95,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
     app.setDesktopFileName(PROGRAM)
 
     instance = None if start.screenshot else SingleInstance(journal_folder().parent)
-    if instance is not None and start.request.can_be_forwarded and instance.forward(start.request):
+    if instance is not None and instance.forward(start.request):
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
         return 0
 
@@ -196,7 +196,7 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
         _save_picture(window, start.screenshot.path)
         return
 
-    has_request = request.files or request.source.is_given or request.link
+    has_request = request.recording or request.source.is_given or request.link
     restores = host.settings.current.window.reopen and not has_request
     tasks = Tasks()
     tasks.start(session.run(window.show_error, restores=restores), "session")
@@ -207,11 +207,11 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
 
 
 async def _open(start: StartOptions, host: WindowHost) -> None:
-    """Show the files, the cluster or the link on the command line."""
+    """Show the recording, the cluster or the link on the command line."""
     window = host.window
     request = start.request
-    if request.files:
-        await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
+    if request.recording:
+        await host.open_recording(request.recording, reanalyzes=request.reanalyzes)
     elif request.source.is_demo:
         try:
             await host.start_demo()
@@ -246,9 +246,9 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
     window.bring_to_front()
 
     try:
-        if request.files:
+        if request.recording:
             window.show_error("")
-            await host.open_recording(*request.files, reanalyzes=request.reanalyzes)
+            await host.open_recording(request.recording, reanalyzes=request.reanalyzes)
         elif request.source.is_demo:
             program.demo_options = request.demo
             window.view.navigator.show(await program.fleet.open_demo())

@@ -15,7 +15,6 @@ from msgspec import Struct
 from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
 from helios_desktop.core.config.resolve import SourceOptions
-from helios_desktop.core.sources.source import STANDARD_INPUT
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_protocol.timestamps import EpochNs
@@ -34,9 +33,8 @@ class OpenRequest(Struct, frozen=True):
     Attributes:
         source: The cluster or the demo to monitor, if any.
         demo: The options of the demo.
-        recording: A recording to show. It takes precedence over `logs`.
+        recording: A recording to show, if any.
         link: A link with the address of a cluster; "" for none.
-        logs: Log files or folders to show.
         since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
         reanalyzes: Analyze the messages of the recording again.
     """
@@ -45,21 +43,10 @@ class OpenRequest(Struct, frozen=True):
     demo: DemoOptions = DemoOptions()
     recording: Path | None = None
     link: str = ""
-    logs: tuple[Path, ...] = ()
     since_ns: EpochNs | None = None
     reanalyzes: bool = False
     activation_token: str = msgspec.field(default_factory=lambda: os.environ.get("XDG_ACTIVATION_TOKEN", ""))
     """The launcher's permission to take the focus, without which Wayland raises no window."""
-
-    @property
-    def files(self) -> tuple[Path, ...]:
-        """The paths to open: only `recording` if it is set, otherwise `logs`, which can be empty."""
-        return self.logs if self.recording is None else (self.recording,)
-
-    @property
-    def can_be_forwarded(self) -> bool:
-        """Whether another process can open all `logs`: False for standard input, a pipe or a missing path."""
-        return all(path != STANDARD_INPUT and (path.is_file() or path.is_dir()) for path in self.logs)
 
     def encode(self) -> bytes:
         """Return the request as JSON for another process: with absolute paths, and without the files of secrets."""

@@ -15,7 +15,6 @@ from helios_desktop.core.model.observation import Diagnosis, Observation
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.given_files import as_recording, only_recording
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.demo.demo_cluster import why_no_demo
 from helios_desktop.qt.app.program import Program
@@ -140,15 +139,15 @@ class WindowHost:
 
         stop = monitor.listen(check)
 
-    async def open_recording(self, *paths: Path, reanalyzes: bool = False) -> None:
-        """Show a recording, or logs, with a warning if parts are missing. Show nothing if the user cancels.
+    async def open_recording(self, path: Path, *, reanalyzes: bool = False) -> None:
+        """Show a recording, with a warning if parts are missing. Show nothing if the user cancels.
 
         Args:
-            *paths: One recording, or any number of log files and folders.
+            path: The recording or journal.
             reanalyzes: Analyze the recorded messages again.
 
         Raises:
-            RecordingError: The files cannot be read.
+            RecordingError: The file cannot be read.
         """
         window = self.window
         has_gone_back = self._navigator.begin_loading()
@@ -156,22 +155,15 @@ class WindowHost:
         def is_unwanted() -> bool:
             return window.is_closed or has_gone_back()
 
-        recording = only_recording(paths)
-        path = recording
+        dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
+        run = partial(dialog.run, should_stop=is_unwanted)
         try:
-            if path is None:
-                read = partial(as_recording, paths, self._program.scratch)
-                path = await ProgressDialog("Reading logs", window).run(read, is_unwanted)
-            dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
-            run = partial(dialog.run, should_stop=is_unwanted)
             replay, warning = await self._opener.open(path, self._program.now_ns(), reanalyzes=reanalyzes, run=run)
         except CancelledError:
             return
 
         if not is_unwanted():
-            self._navigator.open_file(replay, recording)
-            if not window.view.has_graphs:  # logs have nothing that would give an overview
-                self._navigator.open_worst_incident()
+            self._navigator.open_file(replay, path)
             if warning:
                 window.show_error(warning)
 

@@ -4,7 +4,6 @@ import dataclasses
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 from msgspec.structs import replace
@@ -13,13 +12,11 @@ from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
-from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins, release_logins_later
 from helios_desktop.core.monitor.fleet import OpenCluster, find_saved
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
@@ -77,7 +74,7 @@ class ConnectController:
         self.questions = Questions(window)
 
     def create_actions(self) -> Iterator[Action]:
-        """Yield the actions that open the demo, a cluster or log files, and those on the shown connection."""
+        """Yield the actions that open the demo or a cluster, and those on the shown connection."""
         yield Action(
             "cluster.demo",
             "Try the &demo cluster",
@@ -94,15 +91,6 @@ class ConnectController:
             keys="Ctrl+N",
             synonyms="add new login url",
         )
-        if file_source() is not None:
-            yield Action(
-                "cluster.logs",
-                "Open lo&g files…",
-                self.ask_for_logs,
-                MenuSection.RECORDINGS,
-                synonyms="etcd logs journalctl import past incident",
-                is_for_etcd=True,
-            )
 
         yield Action(
             "cluster.edit",
@@ -144,10 +132,6 @@ class ConnectController:
     def ask(self) -> None:
         """Open an empty Connect dialog, and monitor the cluster that the user enters. Return without waiting."""
         self._start(partial(self._ask_and_connect, None))
-
-    def ask_for_logs(self) -> None:
-        """Open the Connect dialog at *Log files*, and show the logs that the user picks. Return without waiting."""
-        self._start(partial(self._ask_and_connect, None, logs=()))
 
     def ask_about(self, address: str) -> None:
         """Open the Connect dialog with an `address` from a link, such as `gw1:8443`, and a warning about its origin.
@@ -314,22 +298,9 @@ class ConnectController:
             await self._open(saved_cluster)
 
     async def _ask_and_connect(
-        self,
-        known: SavedCluster | None,
-        reason: str = "",
-        logs: Sequence[Path] | None = None,
-        *,
-        begins_history: bool = False,
+        self, known: SavedCluster | None, reason: str = "", *, begins_history: bool = False
     ) -> None:
-        answer = await self._run_dialog(known, reason, logs=logs)
-        while isinstance(answer, tuple):  # the paths of log files
-            try:
-                await self._host.open_recording(*answer)
-            except RecordingError as error:
-                # The list is still there to be corrected.
-                answer = await self._run_dialog(None, str(error), logs=answer)
-            else:
-                return
+        answer = await self._run_dialog(known, reason)
         if answer is None:
             return
 
@@ -362,7 +333,7 @@ class ConnectController:
         login = self._stored_login(saved_cluster, cluster, in_keyring)
         connection = saved_cluster if cluster is None else cluster_in_use(saved_cluster, cluster.shown_config)
         answer = await self._run_dialog(connection, stored_login=login, connects=cluster is not None)
-        if not isinstance(answer, Answer):
+        if answer is None:
             return
 
         self._list_saved_clusters()
@@ -395,27 +366,24 @@ class ConnectController:
         *,
         stored_login: StoredLogin | None = None,
         connects: bool = True,
-        logs: Sequence[Path] | None = None,
-    ) -> Answer | tuple[Path, ...] | None:
-        """Return a cluster, log files, or None if it was cancelled. With `logs`, it begins at *Log files*."""
+    ) -> Answer | None:
+        """Show the Connect dialog, and return the user's answer; None if it was cancelled."""
         logins = AsyncExitStack()
         dialog = ConnectDialog(
             self._host.saved_clusters,
             self._window,
             self._tasks,
             known=known,
-            reason=reason if logs is None else "",
+            reason=reason,
             stored_login=stored_login,
             connects=connects,
             run_check=partial(self._check, logins),
         )
-        if logs is not None:
-            dialog.choose_logs(logs, reason)
         self._tasks.start(self._show_secret_store(dialog))
 
         try:
-            is_accepted = await show_dialog(dialog)
-            return dialog.logs.paths if is_accepted and dialog.has_logs else dialog.answer
+            await show_dialog(dialog)
+            return dialog.answer
         finally:
             dialog.deleteLater()
             uses_ssh = dialog.answer is not None and any(address.is_ssh for address in dialog.answer.config.addresses)

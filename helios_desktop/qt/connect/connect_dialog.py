@@ -1,14 +1,13 @@
 """The dialog that connects to a cluster: a choice, its fields at the left, and the connection test at the right."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QMessageBox, QStackedLayout, QWidget
+from PySide6.QtWidgets import QMessageBox, QWidget
 
-from helios_desktop.core.config.choices import GATEWAY, LOGS, DialogChoice, ssh_choice
+from helios_desktop.core.config.choices import GATEWAY, ssh_choice
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
@@ -16,7 +15,6 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
-from helios_desktop.qt.connect.log_files import LogFiles
 from helios_desktop.qt.connect.stored_login import StoredLogin
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster, valid_addresses
 from helios_desktop.qt.style.style_sheet import PAD
@@ -44,7 +42,7 @@ class Answer:
 
 
 class ConnectDialog(ModalDialog):
-    """Asks for a cluster or for log files. Open it with `show_dialog`.
+    """Asks for a cluster's connection settings. Open it with `show_dialog`.
 
     Args:
         saved_clusters: Receives the cluster when the dialog is accepted, if the user has named it.
@@ -57,8 +55,7 @@ class ConnectDialog(ModalDialog):
         run_check: Runs a test. Closing the dialog or changing a field cancels it.
 
     Attributes:
-        answer: Set when the dialog is accepted, except for *Log files*.
-        logs: The page *Log files*, whose `paths` are the result if `has_logs`.
+        answer: Set when the dialog is accepted.
     """
 
     def __init__(
@@ -86,9 +83,6 @@ class ConnectDialog(ModalDialog):
         self.reason = make_note(reason, kind="problem")
         self.form = ConnectForm(known, stored_login)
         self.test = ConnectionTest(tasks, run_check)
-        self.logs = LogFiles()
-        self._cluster_page = QWidget()
-        self._pages = QStackedLayout()
         self.accept_button = make_button("", self.accept)
         self._fields = scroll_area(self.form)
         self._build()
@@ -102,27 +96,6 @@ class ConnectDialog(ModalDialog):
             self.form.focus_row("username")
         else:
             self.form.address.setFocus()
-
-    @property
-    def has_logs(self) -> bool:
-        """Whether *Log files* is chosen."""
-        return self._pages.currentWidget() is self.logs
-
-    def choose_logs(self, paths: Sequence[Path], problem: str) -> None:
-        """Switch to *Log files*, and add `paths`. `problem` says why they could not be opened; "" for no error."""
-        self.form.choices.buttons[LOGS].click()
-        self.logs.add(paths)
-        self.logs.add_files.setFocus()
-        if problem:
-            self.logs.show_error(problem)
-
-    def _show_page(self, choice: DialogChoice) -> None:
-        wants_logs = choice is LOGS
-        if wants_logs != self.has_logs:
-            self._pages.setCurrentWidget(self.logs if wants_logs else self._cluster_page)
-            self.test.clear()
-            self.test.button.setVisible(not wants_logs)
-            self._on_test_change()
 
     def show_secret_store(self, message: str, *, is_persistent: bool) -> None:
         """Describe the secret store on the *Remember password* option, once the store is known.
@@ -140,16 +113,12 @@ class ConnectDialog(ModalDialog):
         """Test the connection unless it has been tested, and accept the dialog once the test has passed.
 
         A further call connects anyway if the running test has found a working server, or if the failed test
-        `is_worth_watching`, as in an outage. A login that was just refused is not sent again. Log files, and an edit
-        without a new address, are accepted without a test.
+        `is_worth_watching`, as in an outage. A login that was just refused is not sent again. An edit without a new
+        address is accepted without a test.
         """
         check = self.test.check
         is_ready = check is not None and check.is_ready
-        if self.has_logs and self.logs.paths:
-            super().accept()
-        elif self.has_logs:
-            self.logs.show_error("Add at least one file or folder.")
-        elif is_ready or self._may_connect_anyway or not self._needs_test():
+        if is_ready or self._may_connect_anyway or not self._needs_test():
             self._finish()
         elif check is not None and not self.test.is_running and self._was_refused(check):
             message = "This login was just refused. Change it, or choose Test again."
@@ -193,9 +162,7 @@ class ConnectDialog(ModalDialog):
         if is_ready or not test.is_running:
             self._is_connecting = False
 
-        if self.has_logs:
-            self.accept_button.setText("Open")
-        elif self._may_connect_anyway:
+        if self._may_connect_anyway:
             verb = "Connect" if self._connects else "Save"
             self.accept_button.setText(f"{verb} now" if test.is_running else f"{verb} anyway")
         elif self._is_editing:
@@ -317,7 +284,6 @@ class ConnectDialog(ModalDialog):
     def _build(self) -> None:
         self._fields.setFixedWidth(LABEL_PX + FIELD_PX + PADDING - PAD + 4)
         results = scroll_area(self.test)
-        self._cluster_page.setLayout(hbox(self._fields, results, gap=PAD - 4, grows=results))
 
         self.body.setContentsMargins(PADDING, PADDING, PADDING, 0)
         self.body.setSpacing(0)
@@ -326,15 +292,12 @@ class ConnectDialog(ModalDialog):
         self.reason.setVisible(bool(self.reason.text()))
         self.body.addWidget(self.form.choices)
         self.body.addSpacing(PADDING)
-        self.body.addLayout(self._pages, 1)
-        self._pages.addWidget(self._cluster_page)
-        self._pages.addWidget(self.logs)
+        self.body.addLayout(hbox(self._fields, results, gap=PAD - 4, grows=results), 1)
 
         cancel = make_button("Cancel", self.reject)
         self.add_buttons(cancel, self.accept_button, left=(self.test.button, self.test.copy))
 
         self.finished.connect(self.test.stop)
-        self.form.choices.chosen.connect(self._show_page)
         self.form.changed.connect(self.test.clear)
         self.form.revealed.connect(self._reveal)
         self.test.requested.connect(lambda: self._start_test(self.test.requested.emit))

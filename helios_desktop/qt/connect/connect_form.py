@@ -13,14 +13,13 @@ from PySide6.QtCore import QRegularExpression, Signal
 from PySide6.QtGui import QRegularExpressionValidator
 from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QWidget
 
-from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, LOGS, ConnectChoice, choice_of, guess_choice
+from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.config.saved_clusters import SavedCluster, absolute_path
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
-from helios_desktop.core.sources.registry import file_source
 from helios_desktop.qt.connect.certificate_files import FileNote, describe_certificate, describe_key
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
 from helios_desktop.qt.connect.stored_login import StoredLogin
@@ -69,8 +68,7 @@ class ConnectForm(QWidget):
         self._asks_plain_text = False
         self._order: list[str] = []
 
-        offers_logs = not self._is_editing and file_source() is not None
-        self.choices = ChoiceBar((*CHOICES, LOGS) if offers_logs else CHOICES)
+        self.choices = ChoiceBar(CHOICES)
         self.address = AddressField()
         self.jump_host = QLineEdit()
         self.metrics_port = QLineEdit()
@@ -353,7 +351,7 @@ class ConnectForm(QWidget):
         self._set_choice(self.choice)
 
     def _connect(self) -> None:
-        self.choices.chosen.connect(lambda choice: None if choice is LOGS else self.choose(choice))
+        self.choices.chosen.connect(self.choose)
         self.address.textChanged.connect(self._on_address_change)
         for field in (self.username, self.password, self.token, self.jump_host, self.server_name, self.metrics_port):
             field.textChanged.connect(self._on_change)

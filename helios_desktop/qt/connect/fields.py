@@ -7,7 +7,7 @@ from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QKeyEvent, QShowEvent
 from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit, QRadioButton, QWidget
 
-from helios_desktop.core.config.choices import DialogChoice
+from helios_desktop.core.config.choices import ConnectChoice
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.boxes import hbox, vbox
@@ -26,9 +26,9 @@ class ChoiceBar(QFrame):
     """Radio buttons side by side, each with a title and a line below it."""
 
     chosen = Signal(object)
-    """The user chose this `DialogChoice`."""
+    """The user chose this `ConnectChoice`."""
 
-    def __init__(self, choices: Sequence[DialogChoice]) -> None:
+    def __init__(self, choices: Sequence[ConnectChoice]) -> None:
         super().__init__()
         self.setProperty("kind", "segments")
         self.setAccessibleName("What to connect to")

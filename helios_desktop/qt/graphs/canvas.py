@@ -185,8 +185,6 @@ class GraphCanvas(QWidget):
     def lanes_px(self) -> int:
         """The height of the lanes."""
         count = len(self.node_lanes) or SUMMARY_LANES
-        if not self.view.has_graphs:
-            count += 1  # the lane of the cluster
         return count * self._measures.lane
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
@@ -238,9 +236,6 @@ class GraphCanvas(QWidget):
 
     def _legends_px(self) -> int:
         """Return the width of the legends. It grows for long names, up to a limit."""
-        if not self.view.has_graphs:
-            return 0
-
         measures = self._measures
         names = self.view.names
         font_px = measures.axis + 1
@@ -449,7 +444,7 @@ class GraphCanvas(QWidget):
             self._lanes_px = self.lanes_px
             self._graph_count = len(self.shown.wanted)
             self.heights_changed.emit()
-        self.lanes.arrange(self.node_lanes, has_cluster_lane=not view.has_graphs)
+        self.lanes.arrange(self.node_lanes)
 
         self._is_stale = False
         self.data = self._visible_data(periods, follower)
@@ -625,7 +620,7 @@ class GraphCanvas(QWidget):
     @property
     def node_lanes(self) -> Sequence[str]:
         """The nodes that have a lane; empty if the lanes are *Leader* and *Faults*."""
-        if self.view.has_graphs and not self.has_node_lanes():
+        if not self.has_node_lanes():
             return []
         return self._nodes[:_MAX_NODE_LANES]
 

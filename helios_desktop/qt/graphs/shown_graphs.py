@@ -35,8 +35,6 @@ class ShownGraphs(QObject):
     @property
     def keys(self) -> list[str]:
         """The keys of the graphs that the user selected, from top to bottom."""
-        if not self._view.has_graphs:
-            return []
         is_wide = self._canvas.window().width() >= WIDE_PX
         return self._selection.shown(default_count=3 if is_wide else 2)
 
@@ -72,7 +70,7 @@ class ShownGraphs(QObject):
             keys.remove(key)
         else:
             keys.append(key)
-        if keys and self._view.has_graphs:
+        if keys:
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:

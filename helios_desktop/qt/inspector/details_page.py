@@ -413,18 +413,16 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
     return "".join(found)
 
 
-def cited(emphasis: str, text: str = "", source: str = "", link: str = "", quote: str = "") -> str:
+def cited(emphasis: str, text: str = "", source: str = "", link: str = "") -> str:
     """Return a statement as HTML, with its source below; "" if there is no statement.
 
     Args:
         emphasis: The emphasized beginning of the statement.
         text: The rest of the statement.
-        source: The caption of the quote, or the text of the link. It is not shown without either.
+        source: The text of the link. It is not shown without a link.
         link: The target of the link, which is the only argument that is not escaped; "" for none.
-        quote: A verbatim line from the source; "" for none.
     """
-    below = f'<p class="quote">{html.escape(quote)}</p>{caption(source)}' if quote else ""
-    below += f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
+    below = f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
     return f'<p class="item">{_emphasized(emphasis, text)}</p>{below}' if emphasis or text else ""
 
 

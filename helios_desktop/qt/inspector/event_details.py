@@ -30,7 +30,7 @@ from helios_desktop.core.model.formatting import (
     time_text,
 )
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Kind, Observation, as_quoted
+from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import read_related_events
@@ -58,7 +58,7 @@ _ATTEMPTS: Final = 20
 _RETRY_S: Final = 0.3
 """A live journal has an event within a quarter of a second."""
 _OWN_MESSAGE: Final = "message"
-_MESSAGES: Final = frozenset({Kind.FRAME, Kind.REST, Kind.LOG})
+_MESSAGES: Final = frozenset({Kind.FRAME, Kind.REST})
 _EVENT: Final = "event:"
 _INCIDENT: Final = "incident:"
 _RELATIONS: Final = {
@@ -213,8 +213,7 @@ class EventDetails(DetailsPage):
             return head + incidents
 
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
-        quote = as_quoted(event.observation, view.latest.names_by_id)
-        is_message = quote.kind in _MESSAGES
+        is_message = event.observation.kind in _MESSAGES
         return "".join(
             (
                 head,
@@ -223,7 +222,7 @@ class EventDetails(DetailsPage):
                 section("What it means", paragraph("", meaning)),
                 section("What to do", steps(self._advice(event))),
                 section("Related events", self._related(event)),
-                section("Evidence", *self._evidence(event, above=quote if is_message else None)),
+                section("Evidence", *self._evidence(event, above=event.observation if is_message else None)),
                 section("Time and source", self._facts(event)),
             )
         )
@@ -231,8 +230,7 @@ class EventDetails(DetailsPage):
     def _message_text(self, message: Observation | None) -> str:
         if message is None:
             return paragraph("", "Loading…" if self._loading else "It was not recorded, or has been deleted.")
-        quote = as_quoted(message, self._view.latest.names_by_id)
-        _link, html = self.message(_OWN_MESSAGE, quote.text, is_open=True)
+        _link, html = self.message(_OWN_MESSAGE, message.text, is_open=True)
         return html
 
     def _origin_text(self) -> str:
@@ -289,7 +287,7 @@ class EventDetails(DetailsPage):
         messages |= {str(number): observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
         keys: dict[Observation, str] = {}
         for key, observation in messages.items():
-            keys.setdefault(as_quoted(observation, view.latest.names_by_id), key)
+            keys.setdefault(observation, key)
         if above is not None:
             del keys[above]
 
@@ -297,11 +295,8 @@ class EventDetails(DetailsPage):
         for observation, key in keys.items():
             node = node_name_of(observation.observer, view.latest)
             at = time_text(observation.received_ns, view.times)
-            if observation.kind is Kind.LOG:
-                rows.append(DetailLine(node, evidence_text(observation), observation.text, right=at))
-            else:
-                link, below = self.message(key, observation.text)
-                rows.append(DetailLine(node, evidence_text(observation), right=at, link=link, below=below))
+            link, below = self.message(key, observation.text)
+            rows.append(DetailLine(node, evidence_text(observation), right=at, link=link, below=below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         rows.append(DetailLine("JSON", "The event as in exports", link=link, below=below))
 
@@ -309,20 +304,16 @@ class EventDetails(DetailsPage):
         return [paragraph("", sentences) if sentences else "", lines(rows, 80)]
 
     def _facts(self, event: Event) -> str:
-        is_received = self._view.latest.has_connections
         facts = (
             ("Type", event.type),
             ("Severity", severity_name(event.severity)),
-            (
-                "Received" if is_received else "Time",
-                date_time_text(event.at_ns, TimeStyle.UTC, digits=9, with_zone=True),
-            ),
+            ("Received", date_time_text(event.at_ns, TimeStyle.UTC, digits=9, with_zone=True)),
             ("Local time", time_text(event.at_ns, TimeStyle.LOCAL, digits=9, with_zone=True)),
             ("Server time", event.timestamp),
             ("Node", event.node),
             ("Source", title_of(event.observer, self._view.latest)),
         )
-        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts if value or is_received])
+        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts])
 
     def _follow_link(self, link: str) -> None:
         if link.startswith(_EVENT):

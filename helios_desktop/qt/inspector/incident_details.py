@@ -154,11 +154,8 @@ class IncidentDetails(DetailsPage):
     def _evidence(self, evidence: Sequence[EvidenceLine]) -> Iterator[str]:
         shorten = self._view.names.shorten
         for number, line in enumerate(evidence):
-            # What is kept of a log line is not its original text.
-            message = None if line.quote else line.message
-            link, below = ("", "") if message is None else self.message(str(number), message.text)
-            citation = cited(shorten(line.what), shorten(line.more), shorten(line.source), link=link, quote=line.quote)
-            yield citation + below
+            link, below = ("", "") if line.message is None else self.message(str(number), line.message.text)
+            yield cited(shorten(line.what), shorten(line.more), shorten(line.source), link=link) + below
 
     def _blind_spot(self) -> str:
         text = self._view.names.shorten(self._view.health.blind_spot)

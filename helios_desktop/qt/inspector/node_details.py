@@ -114,7 +114,6 @@ class NodeDetails(DetailsPage):
         shorten = view.names.shorten
         names_px = max(measure_text(view.names.of(name)) for name in state.nodes) + 16
         reports = lines(list(self._reports(node)), max(80, round(names_px)))
-        connection = self._connection(node) if state.has_connections else ""
         return "".join(
             (
                 shorten(self._summary(node)),
@@ -124,7 +123,7 @@ class NodeDetails(DetailsPage):
                 shorten(self._comparison(node)),
                 section("Latency of its RPCs", lines(list(_latencies(self._report(node), now_ns)), 120)),
                 section("Custom metrics", lines(list(_metrics(state, node.id, now_ns)), 120)),
-                shorten(section("Connection from this machine", connection)),
+                shorten(section("Connection from this machine", self._connection(node))),
                 section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
@@ -288,10 +287,7 @@ class NodeDetails(DetailsPage):
         stale_columns = [column for column, node in enumerate(nodes, 1) if node.is_stale]
         heads = [node.id + self._stale_age(node) for node in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
-        if state.reports_replication:
-            sources = " ".join(_SOURCES[name] for name, *_texts in rows if name in _SOURCES)
-        else:
-            sources = "Inferred from the logs."
+        sources = " ".join(_SOURCES[name] for name, *_texts in rows if name in _SOURCES)
         return section(title, table(heads, rows, stale_columns), caption(sources))
 
     def _stale_age(self, node: NodeState) -> str:

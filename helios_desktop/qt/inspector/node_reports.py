@@ -22,9 +22,6 @@ class Quote(NamedTuple):
 def quotes_about(node: str, state: ClusterState, time_text: Callable[[EpochNs], str]) -> Iterator[Quote]:
     """Yield the last report of the node about itself, and then what the current reports of its peers say about it."""
     evidence = Evidence(state)
-    if evidence.capabilities.has_hindsight:
-        return  # statuses are inferred from the logs, and the incidents quote the lines
-
     observer = evidence.observers.get(node)
     if observer is not None and (text := _own_text(observer)):
         yield Quote(node, text, observer.report.reported_ns)

@@ -1,6 +1,6 @@
 """Adds bookmarks, and opens and saves recordings."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -29,12 +29,11 @@ from helios_desktop.qt.playback.saving_dialogs import (
     time_span_options,
 )
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
+from helios_desktop.qt.widgets.dialogs import OpenFileDialog, show_dialog
 from helios_desktop.qt.widgets.writing_dialog import default_folder, default_path
 from helios_system.tasks import Tasks
 
 _FILTERS: Final = (
-    f"Recordings and logs (*{RECORDING_SUFFIX} *.log *.log.* *.txt *.gz *.tgz *.xz *.tar *.zip)",
     f"Recordings and local history (*{RECORDING_SUFFIX} *{SUFFIX})",
     "All files (*)",
 )
@@ -126,32 +125,32 @@ class PlaybackController:
         """Select the time of a bookmark."""
         self._graphs.pin_at(note.at_ns)
 
-    def open(self, *paths: Path) -> None:
-        """Open and show one recording, or log files and folders, in a task. Without `paths`, ask the user for files.
+    def open(self, path: Path | None = None) -> None:
+        """Open and show a recording in a task. Without `path`, ask the user for a file.
 
         The call returns at once, and is ignored while an earlier call is still in progress.
         """
         if not self._is_opening:
             self._is_opening = True
-            self._tasks.start(self._open(paths))
+            self._tasks.start(self._open(path))
 
-    async def _open(self, paths: Sequence[Path]) -> None:
+    async def _open(self, path: Path | None) -> None:
         try:
-            if paths := paths or await self._ask_for_files():
-                self._last_folder = str(paths[0].parent)
-                await self._host.open_recording(*paths)
+            if path := path or await self._ask_for_file():
+                self._last_folder = str(path.parent)
+                await self._host.open_recording(path)
         except RecordingError as error:
             self._show_error(str(error))
         finally:
             self._is_opening = False
 
-    async def _ask_for_files(self) -> list[Path]:
-        dialog = FilesDialog(self._window, "Open a recording or logs")
+    async def _ask_for_file(self) -> Path | None:
+        dialog = OpenFileDialog(self._window, "Open a recording")
         dialog.setNameFilters(_FILTERS)
         dialog.setDirectory(str(default_folder(self._last_folder)))
         try:
             is_accepted = await show_dialog(dialog) == QDialog.DialogCode.Accepted
-            return list(map(Path, dialog.selectedFiles())) if is_accepted else []
+            return Path(dialog.selectedFiles()[0]) if is_accepted else None
         finally:
             dialog.deleteLater()
 

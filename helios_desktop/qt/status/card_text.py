@@ -207,7 +207,7 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         note = ""
 
     card = Card(node.id, symbol, title, note, is_past=is_past, role=role)
-    if node.lag is None and state.reports_replication and node.id not in observers_by_node(state.observers.values()):
+    if node.lag is None and node.id not in observers_by_node(state.observers.values()):
         return card._replace(cause_parts=_parts("Not monitored", node.address))
     return card._replace(values=tuple(_values(node, state, role, now_ns, is_past=is_past)))
 
@@ -220,16 +220,15 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         is_old = observer.connection.opened_ns is None or observer.report.stopped is not None
     else:
         yield CardValue("Term", count_text(node.term), is_old)
-        if state.reports_replication:
-            yield CardValue("Commit", count_text(node.commit_index), is_old)
-            yield CardValue("Applied", count_text(node.last_applied), is_old)
-            if role is Role.LEADER:
-                status = observer.report.status
-                yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
-            else:
-                is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
-                brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
-                yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
+        yield CardValue("Commit", count_text(node.commit_index), is_old)
+        yield CardValue("Applied", count_text(node.last_applied), is_old)
+        if role is Role.LEADER:
+            status = observer.report.status
+            yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
+        else:
+            is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
+            brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
+            yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
 
     # A node that is partitioned still runs, and reports.
     is_uptime_old = is_old and (node.is_stale or is_state_old(state, now_ns))

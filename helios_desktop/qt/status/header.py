@@ -186,8 +186,6 @@ class Header(QFrame):
 
         if (past := view.past) is not None:
             headline = Headline(view.names.shorten(health.headline), past.duration, view.names.shorten(health.detail))
-            if past.incident is None and health.leader and view.warnings:
-                headline = headline._replace(text="No fault at this time, but the logs have warnings")
         elif view.live is None:
             headline = self.summary or Headline("Reading the recording…", "", "")
             health = ClusterHealth(headline=headline.text, detail=headline.sentence, is_partial=True)
@@ -288,7 +286,7 @@ class Header(QFrame):
             return "Reset zoom", navigator.go_back
         if view.live:
             return "Pause", navigator.pause
-        return view.wording.close, navigator.close
+        return "Close recording", navigator.close
 
     def _on_pause_clicked(self) -> None:
         _text, run = self._pause_action()

@@ -388,7 +388,6 @@ def page_style(theme: Theme, px: int) -> str:
         table {{ margin-top: 6px; }}
         .heading {{ color: {text}; font-weight: 600; margin-top: 16px; margin-bottom: 6px; }}
         .item {{ margin-top: 8px; margin-bottom: 1px; }}
-        p.quote {{ font-family: '{MONO_FAMILY}'; font-size: {px - 2}px; margin-top: 3px; margin-bottom: 1px; }}
         a.source {{ color: {faint}; font-family: '{MONO_FAMILY}'; font-size: {px - 2}px; }}
         table.command {{ background-color: {theme.background.name()}; margin-bottom: 4px; }}
         td.code {{ padding: 7px 0 7px 10px; }}

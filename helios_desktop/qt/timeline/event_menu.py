@@ -9,7 +9,6 @@ from PySide6.QtWidgets import QMenu, QWidget
 from helios_desktop.core.export.event_json import event_record, json_line
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.observation import as_quoted
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.commands import shown_keys
@@ -62,8 +61,8 @@ class EventCopier:
         self._copy(json_line(event_record(event)).rstrip("\n") for event in self._events())
 
     def raw(self) -> None:
-        """Copy the server message or log line behind each selected event. Rows without such a text are skipped."""
-        texts = (as_quoted(event.observation, {}).text for event in self._events())
+        """Copy the server message behind each selected event. Rows without such a text are skipped."""
+        texts = (event.observation.text for event in self._events())
         self._copy(filter(None, texts))
 
     def _events(self) -> list[Event]:

@@ -76,20 +76,17 @@ def file_to_open(parent: QWidget, title: str, *filters: str) -> QFileDialog:
     return dialog
 
 
-class FilesDialog(QFileDialog):
-    """A dialog that asks for several files or a folder. The caller must handle chosen paths that do not exist.
+class OpenFileDialog(QFileDialog):
+    """A dialog that asks for a file to open. The caller must handle a path that does not exist.
 
     Args:
         parent: A widget of the window that the dialog belongs to.
         title: The text of the title bar.
-        mode: `ExistingFiles` for files, or `Directory` for a folder.
     """
 
-    def __init__(
-        self, parent: QWidget, title: str, mode: QFileDialog.FileMode = QFileDialog.FileMode.ExistingFiles
-    ) -> None:
+    def __init__(self, parent: QWidget, title: str) -> None:
         super().__init__(parent, title)
-        self.setFileMode(mode)
+        self.setFileMode(QFileDialog.FileMode.ExistingFile)
 
     def accept(self) -> None:
         """Accept the selection, even if a file is missing, in which case Qt would show a blocking message box."""

@@ -22,7 +22,7 @@ class ProgressDialog(ModalDialog):
     """A progress bar and *Cancel* for one job, started with `run` or `follow`. Closing the dialog cancels the job.
 
     Args:
-        title: The text of the title bar, such as "Reading logs".
+        title: The text of the title bar, such as "Opening the recording".
         parent: A widget of the window that the dialog blocks.
     """
 

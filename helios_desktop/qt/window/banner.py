@@ -228,7 +228,7 @@ class Banner(QFrame):
     def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
         view = self._view
-        if view.live is None or not view.latest.has_connections:
+        if view.live is None:
             return None
 
         problem = self._problems.update(view.latest.active_observers, view.end_ns)

@@ -324,15 +324,15 @@ class MainWindow(QMainWindow):
         return (self._header, self.start_page, self.all_clusters, *self.panels.in_order, self._banner)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
-        """Accept a recording, or logs."""
+        """Accept local files."""
         if dropped_files(event.mimeData()):
             event.acceptProposedAction()
 
     def dropEvent(self, event: QDropEvent) -> None:
-        """Open the dropped files."""
+        """Open the first dropped file."""
         if paths := dropped_files(event.mimeData()):
             event.acceptProposedAction()
-            self.playback_controller.open(*paths)
+            self.playback_controller.open(paths[0])
 
     def _open_menu(self) -> None:
         """Open the menu of all clusters below the name of the one that is shown."""

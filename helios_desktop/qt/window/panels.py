@@ -40,7 +40,6 @@ from helios_desktop.qt.window.incident_controller import IncidentController
 from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, lanes_room, share_height
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
-from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_protocol.topics import Topic
 from helios_system.tasks import Tasks
@@ -88,7 +87,6 @@ class Panels(QWidget):
         self.timeline = TimelinePanel(
             view, tasks, lambda: self.charts.range.chosen_length_s, lambda: self.charts.known_s
         )
-        self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)
         self.demo = DemoPanel(view, tasks)
@@ -245,7 +243,7 @@ class Panels(QWidget):
     @property
     def in_order(self) -> tuple[QWidget, ...]:
         """The parts of the page in reading order."""
-        lists = (self.timeline, self.warnings, self.graph_list.pane)
+        lists = (self.timeline, self.graph_list.pane)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
         return (self.nodes, *middle, self.side)
 
@@ -290,13 +288,13 @@ class Panels(QWidget):
         width = self.window().width()
         measures = measures_for(width)
         self.side.fit_to_window(width)
-        is_wide = width >= WIDE_PX and self._view.has_graphs
+        is_wide = width >= WIDE_PX
         self._arrange(is_wide=is_wide)
         self._place_graph_list()
         self.graph_list.pane.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
 
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
-        was_dragged = 0 < share < 1 and self._view.has_graphs
+        was_dragged = 0 < share < 1
         graph_count = len(self.charts.shown.wanted)
         height = self.splitter.height() - self.splitter.handle(1).sizeHint().height()
 
@@ -332,7 +330,7 @@ class Panels(QWidget):
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
         has_room = self._is_wide or self.side.isHidden()
-        shows_graphs = self._view.has_graphs and not self._view.viewpoint.is_timeline_enlarged
+        shows_graphs = not self._view.viewpoint.is_timeline_enlarged
         list_px = graph_list_width(width) if shows_graphs and has_room and has_metrics else 0
 
         self.graph_list.pane.setVisible(list_px > 0)
@@ -369,10 +367,7 @@ class Panels(QWidget):
         self.header.add_demo_buttons(self.faults, self.demo.leader)
 
         self._graphs_pane.setLayout(vbox(self.charts, None, margins=(MARGIN, 0, MARGIN, 0)))
-        rows = _splitter()
-        rows.addWidget(self.timeline)
-        rows.addWidget(self.warnings)
-        self._lists = hbox(rows, self.graph_list.pane, gap=0, grows=rows)
+        self._lists = hbox(self.timeline, self.graph_list.pane, gap=0, grows=self.timeline)
         self._lists_pane.setLayout(self._lists)
 
         for pane in (self._graphs_pane, self._lists_pane):

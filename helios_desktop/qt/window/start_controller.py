@@ -106,7 +106,7 @@ class StartController:
     def _list_source(self) -> None:
         shown = self._view.navigator.shown
         monitor = self._view.live
-        if isinstance(shown, File) and shown.path is not None:
+        if isinstance(shown, File):
             self.add_recording(shown.path)
         elif self._view.demo is not None and monitor is not None and monitor.recording_path is not None:
             self.add_recording(monitor.recording_path)  # the next start of the demo is another cluster

@@ -35,13 +35,13 @@ def lasting_colour(symbol: str, theme: Theme) -> QColor:
 
 
 def origin_text(event: Event, server: str) -> str:
-    """Return a sentence about how an event was inferred or confirmed; "" if it was only reported, or is from logs.
+    """Return a sentence about how an event was inferred or confirmed; "" if it was only reported.
 
     Args:
         event: The event with its evidence.
         server: The noun for a server of this source, such as "gateway" or "member".
     """
-    if not event.evidence or any(observation.kind is Kind.LOG for observation in event.evidence):
+    if not event.evidence:
         return ""
     if event.is_derived:
         return f"Inferred from {plural(len(event.evidence), 'message')}; not reported by any {server}."

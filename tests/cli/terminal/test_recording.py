@@ -4,12 +4,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from helios_desktop.core.recordings.given_files import as_recording
+from tests.support.etcd.real_logs import REAL
 
 from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.recording import show_recording_view
-from helios_desktop.core.recordings.given_files import as_recording
 from tests.cli.terminal.screens import shown
-from tests.support.etcd.real_logs import REAL
 
 
 async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -20,7 +20,6 @@ from helios_desktop.core.model.report import (
     ListedMember,
     MemberReport,
     MemberStatus,
-    ProvedCondition,
     Sourced,
     with_status,
 )
@@ -38,14 +37,10 @@ class Memory(Struct, frozen=True):
 
 
 def read(memory: Memory, report: MemberReport, observation: Observation, _others: Sequence[Memory]) -> Reading[Memory]:
-    """Read a response that consists of a node, a cluster id, and the members that are frozen."""
+    """Read a response that consists of a node and a cluster ID."""
     if observation.kind is not Kind.REST:
         return Reading(memory, report)
-    node, cluster_id, *faults = observation.text.split()
-    conditions = (
-        ProvedCondition(cause="frozen", nodes=(fault,), text="So.", evidence=(observation,)) for fault in faults
-    )
-    report = replace(report, conditions=tuple(conditions))
+    node, cluster_id = observation.text.split()
     report = replace(report, node=node, cluster_id=cluster_id, members=Sourced(MEMBERS, observation))
     status = MemberStatus(observation.received_ns, observation.received_ns)
     return Reading(Memory((*memory.texts, observation.text)), with_status(report, status, observation))

@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Sequence
-from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
@@ -27,11 +26,9 @@ from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Capabilities, ListedMember, Role
-from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.etcd.live.metrics import FIELDS
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.etcd.real_logs import real_lines
 from tests.support.fold_driver import NS, START_S, FoldDriver, three_live
 from tests.support.reports import Element, record, report, section
 
@@ -77,17 +74,6 @@ def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
         driver.wait(1)
     page = report(record(tmp_path / "gap.helios", beat(driver, 20, writes=True).observations))
     assert "Nothing is known about another 41 s, in 1 gap." in findings(page)["Period"]
-
-
-def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> None:
-    name, lines = min(real_lines("stops").items())
-    (tmp_path / name).write_bytes(b"".join(line for line in lines if b'"ts":"2026-12-25T18:32:' in line[:60]))
-    path = as_recording([tmp_path / name], tmp_path, lambda _done: None)
-    page = report(path, until_ns=int(datetime(2026, 12, 25, 18, 32, 22, tzinfo=UTC).timestamp()) * NS)
-    assert page.one("h1").text == "No incidents in the logs"
-    assert findings(page)["Writes"] == "Logs do not show whether writes worked."
-    assert "no election" not in findings(page)["Leader"]
-    assert "There is no log of cp2 and cp3." in section(page, "About the logs").text
 
 
 @pytest.mark.slow

@@ -107,7 +107,6 @@ def test_filtered_export_says_what_it_has(night: Path) -> None:
         ("go-delay-follower", None),
         ("etcd-next-restarted-too-early", None),
         ("etcd-third-restart", 14),
-        ("logs", None),
     ],
 )
 def test_words_in_the_report_of_a_real_cluster(tmp_path: Path, name: str, seconds: int | None) -> None:

@@ -12,7 +12,6 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Certainty, FindingSpan
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.timeline.hindsight import Hindsight, doubts, hindsight
 from helios_desktop.core.timeline.row import Row, RowKind
 from tests.core.timeline.periods import fault, outage, period
@@ -219,18 +218,15 @@ def test_members_are_listed_as_unknown_long_after_the_last_status() -> None:
 
 
 @pytest.mark.parametrize(
-    ("writes", "is_logged", "headline", "detail"),
+    ("writes", "headline", "detail"),
     [
-        (Writes.WORKING, False, "No fault was seen", CALM),
-        (Writes.UNKNOWN, False, UNKNOWN, f"{LED} {UNSEEN}"),
-        (Writes.UNKNOWN, True, "No fault was logged", f"{LED} {UNSEEN}"),
+        (Writes.WORKING, "No fault was seen", CALM),
+        (Writes.UNKNOWN, UNKNOWN, f"{LED} {UNSEEN}"),
     ],
 )
-def test_unknown_health_does_not_become_healthy_afterwards(
-    writes: Writes, is_logged: bool, headline: str, detail: str
-) -> None:
+def test_unknown_health_does_not_become_healthy_afterwards(writes: Writes, headline: str, detail: str) -> None:
     state = cluster().state
-    observers = {"node1": ObserverState("node1", capabilities=Capabilities(has_hindsight=is_logged))}
+    observers = {"node1": ObserverState("node1")}
     state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes), observers=observers)
     health = hindsight(state, NOW * NS, [], ClusterState()).health
     assert health.level == Health.UNKNOWN

@@ -131,7 +131,7 @@ def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
             "outage",
             "Writes were stopped. a was down.",
         ),
-        (incident(fault(since_s=110), outage=OUTAGE, is_logged=True), "outage", "Writes were stopped."),
+        (incident(fault(since_s=110), outage=OUTAGE), "outage", "Writes were stopped."),
         (
             incident(fault(cause="membership_change", severity=Severity.NOTICE), outage=OUTAGE),
             "outage",
@@ -144,11 +144,6 @@ def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
             "Writes are probably stopped. a is down.",
         ),
         (incident(fault(severity=Severity.NOTICE), outage=PAUSE), "pause", "Writes may have paused. a was down."),
-        (
-            incident(fault(), outage=replace(OUTAGE, is_leaderless=True), is_logged=True),
-            "outage",
-            "There was no leader. a was down.",
-        ),
     ],
 )
 def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, kind: str, text: str) -> None:

@@ -21,14 +21,12 @@ from helios_desktop.core.timeline.context import CONTEXT_TYPES
 from helios_desktop.core.timeline.grouping import day_heading, group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
-from helios_desktop.etcd.logs.observations import observations_of
 from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
 from helios_protocol.timestamps import NS
 from tests.core.cluster.incidents.demo import Demo
 from tests.core.journal.life import record
 from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.etcd.real_logs import whole_history
 from tests.support.fold_driver import THREE, FoldDriver, three_live
 from tests.support.timelines import followed, journal_of, recorded, rows_of
 
@@ -112,18 +110,6 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
     for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
         stored = set(tokens(" ".join(map(str, astuple(stored_row(0, 0, event))[3:9]))))
         assert all(is_worded_with(event.type, word) for word in set(tokens(event_row(0, event).text)) - stored)
-
-
-@pytest.mark.slow
-def test_each_change_of_the_members_in_real_logs_is_one_row() -> None:
-    timeline = followed(list(observations_of(whole_history("learner"))))
-    changes = [
-        "m4 was added to the cluster.",
-        "m4 was promoted to a voter.",
-        "m4 was removed from the cluster.",
-    ]
-    assert row_texts(timeline, RowKind.MEMBERSHIP) == changes
-    assert not [text for text in row_texts(timeline, RowKind.OTHER) if "membership" in text]
 
 
 @pytest.mark.slow

@@ -1,16 +1,16 @@
 """From the end of a member's log to the headline and the advice."""
 
 import pytest
+from helios_desktop.etcd.logs.parse.parser import parse_log
+from tests.support.etcd.log_lines import ZERO_NS, fatal, logged, ready, start, text_of
 
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.etcd.live.log_end import LOG_END, LogEnd, log_end_of
-from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
-from tests.support.etcd.log_lines import ZERO_NS, fatal, logged, ready, start, text_of
 
 DAMAGED = (start(0, name="c"), fatal(1, "walpb: crc mismatch"))
 

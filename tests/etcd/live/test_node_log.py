@@ -7,11 +7,11 @@ import time
 from pathlib import Path
 
 import pytest
+from tests.support.etcd.log_lines import ZERO_NS, fatal, text_of
 
 from helios_desktop.etcd.live import node_log
 from helios_desktop.etcd.live.node_log import SCRIPT, LogRequest, parse_output, read_here
 from helios_protocol.timestamps import NS
-from tests.support.etcd.log_lines import ZERO_NS, fatal, text_of
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="members run on Linux")
 

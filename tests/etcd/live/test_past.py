@@ -6,7 +6,10 @@ import time
 from pathlib import Path
 
 import pytest
+from helios_desktop.etcd.logs.contents import contents_since
+from helios_desktop.etcd.logs.parse.parser import parse_log
 from msgspec.structs import replace
+from tests.support.etcd.real_logs import real_lines, whole_history
 
 from helios_desktop.core.cluster.incidents.rows import incident_rows
 from helios_desktop.core.cluster.state import ClusterState
@@ -19,12 +22,9 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.etcd.live import node_log, past
 from helios_desktop.etcd.live.routes import direct
-from helios_desktop.etcd.logs.contents import contents_since
-from helios_desktop.etcd.logs.parse.parser import parse_log
 from helios_protocol.timestamps import NS
 from helios_system.tasks import Tasks
 from tests.support.etcd.fake_cluster import FakeEtcdCluster, idle_cluster
-from tests.support.etcd.real_logs import real_lines, whole_history
 
 CASE = "power-off-leader-slow-timeouts"
 """n2 is leader, and is powered off for a while."""

@@ -25,8 +25,6 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
-from helios_protocol.timestamps import NS
-from tests.support.etcd.real_logs import REAL
 from tests.support.qt.steps import arrived
 from tests.support.qt.user import choose_action, click, press
 from tests.support.waiting import until
@@ -165,39 +163,9 @@ async def test_cancelled_opening_is_no_error(
     assert host.window.panels.banner.text == ""
 
 
-async def test_logs_open_at_their_worst_incident_without_graphs(host: WindowHost, settings: QSettings) -> None:
-    window = host.window
-    await host.open_recording(REAL / "stops.tar.xz")
-    await arrived(window)
-    assert "were down" in window.panels.header.headline.text
-    await until(lambda: len(window.panels.charts.node_lanes) == 3)
-    assert window.view.description is not None
-    assert window.view.description.title == "cp1, cp2 and cp3 were down"
-    assert all(line.citation for line in window.view.description.evidence)
-    assert not window.panels.charts.graphs
-    assert not recent_recordings(settings)
-    assert "3 files" in window.panels.banner.text
-    assert not window.panels.warnings.isHidden()
-    assert "heartbeat" in window.panels.warnings.table.model().index(0, 6).data()
-    click(window.panels.banner.dismiss)
-    window.pacer.refresh()
-    assert window.panels.banner.text == ""
-
-
-async def test_calm_time_of_logs_points_to_their_warnings(host: WindowHost) -> None:
-    window = host.window
-    await host.open_recording(REAL / "stops.tar.xz")
-    await arrived(window)
-    press(window, "Esc")
-    assert window.view.replay is not None
-    window.view.navigator.select_time(window.view.replay.first_ns + 10 * NS)
-    await until(lambda: window.panels.header.headline.text == "No fault at this time, but the logs have warnings")
-
-
 async def test_example_is_a_command_too(host: WindowHost) -> None:
     choose_action(host.window.commands["recording.example"])
     await until(lambda: host.window.view.replay is not None and host.window.panels.charts.range.is_whole)
-    assert host.window.commands["cluster.logs"].isVisible()
 
 
 @pytest.mark.parametrize("later", ["", "The file was saved."])
@@ -227,8 +195,9 @@ async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
     assert [opened.is_dead for opened in host.opened] == [False]
 
 
-async def test_file_that_was_still_loading_does_not_open_after_escape(host: WindowHost) -> None:
-    opening = asyncio.create_task(host.open_recording(REAL / "stops.tar.xz"))
+async def test_file_that_was_still_loading_does_not_open_after_escape(host: WindowHost, tmp_path: Path) -> None:
+    write_example(tmp_path / "example.helios")
+    opening = asyncio.create_task(host.open_recording(tmp_path / "example.helios"))
     await asyncio.sleep(0)
     host.window.view.navigator.go_back()
     await opening

@@ -3,30 +3,25 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from pathlib import Path
+from dataclasses import dataclass
 from typing import Final
 
 from tests.replays.judging.statements import History, Row
 from tests.replays.lab.history_judge import judge_history
 from tests.replays.lab.judge import Score, judge
-from tests.replays.lab.logs import LogScore, judge_logs, logged_rows
 from tests.replays.lab.replay import Run, replay, replay_with_history
 from tests.replays.lab.truth import Truth, was_slow_before
 from tests.tools.lab.declaration import Expected
 
-_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11} |{:>21}  {}"
+_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11}  {}"
 _COLUMNS: Final = ("judged", "false", "unknown", "withdrawn", "stopped", "cause", "incidents")
 _LATE_COLUMNS: Final = ("late: false", "unknown", "verdict", "cause")
-_LEGEND: Final = (
-    "Seconds, except for incidents. -: it does not apply. Prometheus: its first new pending alert. "
-    "logs: the right cause that the members' logs show."
-)
+_LEGEND: Final = "Seconds, except for incidents. -: it does not apply. Prometheus: its first new pending alert."
 
 
 @dataclass(frozen=True)
 class Result:
-    """One run, with the rows of both monitors and their scores. `logs` is None if the members' logs were not kept."""
+    """One run, with the rows of both monitors and their scores."""
 
     truth: Truth
     expected: Expected
@@ -35,14 +30,11 @@ class Result:
     product: Score
     late: Score
     history: History
-    logged_rows: Sequence[Row] = ()
-    logs: LogScore | None = None
 
     @property
     def mistakes(self) -> list[str]:
         """All that is false or wrong."""
-        logs = () if self.logs is None else (f"logs: {text}" for text in self.logs.wrong)
-        return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes), *logs]
+        return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes)]
 
 
 def result_of(run: Run, expected: Expected, slowdown: int = 1) -> Result:
@@ -54,18 +46,6 @@ def result_of(run: Run, expected: Expected, slowdown: int = 1) -> Result:
     late_rows = replay(run.late, truth.zero_ns)
     late = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
     return Result(truth, expected, rows, late_rows, product, late, history)
-
-
-def with_logs(result: Result, folder: Path) -> Result:
-    """Judge the members' logs in the folder of the run, too."""
-    rows = logged_rows(folder, result.truth.zero_ns)
-    return replace(result, logged_rows=rows, logs=judge_logs(result.truth, result.expected, rows, result.rows))
-
-
-def _logs(result: Result) -> str:
-    if result.logs is None:
-        return "-"
-    return "WRONG" if result.logs.wrong else "+".join(result.logs.causes) or ("none" if result.expected.causes else "-")
 
 
 def _time(seconds: float | None, *, applies: bool) -> str:
@@ -99,7 +79,7 @@ def _verdict(result: Result) -> str:
 
 def table(results: Sequence[Result]) -> Iterator[str]:
     """Yield a line per run, and the totals."""
-    yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "logs", "verdict")
+    yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "verdict")
     for result in results:
         item = result.product
         late = result.late
@@ -119,7 +99,6 @@ def table(results: Sequence[Result]) -> Iterator[str]:
             _time(late.verdict_s, applies=has_late),
             _time(late.named_s, applies=has_late and has_cause),
             first_pending(result.truth),
-            _logs(result),
             _verdict(result),
         )
     scores = [score for result in results for score in (result.product, result.late)]
@@ -160,7 +139,7 @@ def course(result: Result) -> Iterator[str]:
     lines += [(leader.since, "log", f"{leader.node} became leader") for leader in truth.leaders]
     lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
     lines += [(news.at, "alert", f"[{news.level}] {news.text}") for news in result.history.notifications]
-    for who, rows in (("product", result.rows), ("late", result.late_rows), ("logs", result.logged_rows)):
+    for who, rows in (("product", result.rows), ("late", result.late_rows)):
         stated = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
         lines += [(at, who, text) for at, text in _changes(stated)]
         incidents: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)

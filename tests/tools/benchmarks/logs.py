@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.recordings.importing import import_logs
+
 from helios_desktop.plugins import register_plugins
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import output

@@ -4,7 +4,6 @@
 """
 
 from collections.abc import Awaitable, Callable
-from pathlib import Path
 from typing import Final, NamedTuple
 
 from PySide6.QtWidgets import QWidget
@@ -15,8 +14,6 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.given_files import as_recording
-from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.core.sources.net.failures import Failure
@@ -46,9 +43,7 @@ from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
-from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_system.tasks import Tasks
-from tests.support.etcd.real_logs import REAL
 from tests.support.qt.connection_checks import add_results
 from tests.support.qt.steps import arrived
 from tests.support.waiting import until
@@ -167,32 +162,8 @@ def _past_incident(part: Find) -> Find:
     return find
 
 
-async def _logs(stage: Stage) -> QWidget:
-    """The window with the logs of a real etcd, at their worst incident."""
-    window = stage.window
-    folder = stage.host.saved_clusters.path.parent
-    path = as_recording([REAL / "stops.tar.xz"], folder, lambda _done: None)
-    replay, _sentence = await Opener(folder).open(path, 0)
-    window.view.navigator.open_file(replay)
-    window.view.navigator.open_worst_incident()
-    await arrived(window)
-    return window
-
-
-async def _warnings(stage: Stage) -> QWidget:
-    await _logs(stage)
-    return stage.window.panels.warnings
-
-
-async def _log_files(stage: Stage) -> QWidget:
-    stage.window.commands["cluster.logs"].trigger()
-    dialog = await stage.find(ConnectDialog)
-    dialog.logs.add(Path(f"/home/ada/incidents/cp{number}.log") for number in (1, 2, 3))
-    return dialog
-
-
 async def _reading(stage: Stage) -> QWidget:
-    dialog = ProgressDialog("Reading logs", stage.window)
+    dialog = ProgressDialog("Opening the recording", stage.window)
     dialog.show_progress(0.4)
     dialog.open()
     return dialog
@@ -298,10 +269,7 @@ SHOWN: Final = (
             "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Failure(Cause.SSH_UNREACHABLE, "No route to host")),
         }.items()
     ),
-    Panel(DIALOGS, "Connect, log files", ConnectDialog, _log_files, frozenset({"empty"})),
-    Panel(DIALOGS, "Reading logs", ProgressDialog, _reading, frozenset({"empty"})),
-    Panel(FRAME, "Logs", MainWindow, _logs, frozenset({"empty"})),
-    Panel(PANELS, "Warnings in logs", WarningsTable, _warnings, frozenset({"empty"})),
+    Panel(DIALOGS, "Opening the recording", ProgressDialog, _reading, frozenset({"empty"})),
     Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
     Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from tests.replays.lab.replay import SUFFIX, keep, read_run
-from tests.replays.lab.table import course, result_of, table, with_logs
+from tests.replays.lab.table import course, result_of, table
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.cluster import FAULT_S, find_program, has_prometheus
 from tests.tools.lab.machines import LAYOUTS
@@ -72,8 +72,6 @@ def main() -> int:
             kept = keep(run)
             print(f"{kept.name}: {kept.stat().st_size / 1000:.0f} kB", file=sys.stderr)
         results.append(result_of(run, FAULTS[run.truth.fault].expected, slowdown_of(run.product)))
-        if path.is_dir():
-            results[-1] = with_logs(results[-1], path)
         if arguments.course:
             print(*course(results[-1]), sep="\n")
     print(*table(results), sep="\n")

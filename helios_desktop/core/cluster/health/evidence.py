@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState, observers_by_node
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Observation, Phase
-from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, ProvedCondition, Role
+from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
@@ -84,12 +84,6 @@ class Evidence:
         # A Go leader commits only when a peer responds, so one of two is not enough.
         self.is_half_enough = self.capabilities.commits_with_half and len(self.voters) % 2 == 0 and self.quorum > 2
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
-
-        self.conditions: dict[str, list[ProvedCondition]] = {}
-        for observer in state.observers.values():
-            for condition in observer.report.conditions:
-                if observer.capabilities.has_hindsight or all(node in state.members for node in condition.nodes):
-                    self.conditions.setdefault(condition.cause, []).append(condition)
 
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
         # The rules ask for these a hundred times per tick.

@@ -25,7 +25,7 @@ def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Cl
     """
     last_ns = state.now_ns
     state = replace(state, now_ns=now_ns)
-    if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS or state.has_hindsight:
+    if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS:
         return state
 
     tick_ns = state.last_tick.received_ns

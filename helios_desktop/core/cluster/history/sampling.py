@@ -261,8 +261,7 @@ def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
 
 def _add_term(store: SeriesStore, state: ClusterState, now_ns: int) -> None:
     if state.term is not None:
-        valid_s = math.inf if state.has_hindsight else None
-        store.append(SeriesKey("term", "", "value"), state.term, state, None, now_ns, valid_s=valid_s)
+        store.append(SeriesKey("term", "", "value"), state.term, state, None, now_ns)
 
 
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None]]:

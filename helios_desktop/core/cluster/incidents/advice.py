@@ -58,7 +58,7 @@ def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
 
 
 def _fault_steps(
-    fault: Fault, nodes: Sequence[str], incident: Incident | None, state: ClusterState, time_text: TimeText
+    fault: Fault, nodes: Sequence[str], incident: Incident, state: ClusterState, time_text: TimeText
 ) -> list[Step]:
     """Return the advice for members with this fault; none for a cause that only another version knows."""
     rule = RULES.get(fault.cause)
@@ -66,13 +66,11 @@ def _fault_steps(
     if rule is None:
         return []
 
-    clues = incident.clues if incident else ()
-    faults = incident.faults if incident else ()
-    starts = {other.node: time_text(other.since_ns) for other in faults if other.cause == fault.cause}
+    starts = {other.node: time_text(other.since_ns) for other in incident.faults if other.cause == fault.cause}
     others = [f"{node} ({starts[node]})" if node in starts else node for node in nodes[1:]]
 
     words = _words(nodes, state) | {"at": time_text(fault.since_ns), "others": members_text(others)}
-    advice = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
+    advice = _templates(rule, rule.variant(incident.clues, nodes), state.health.votes, is_over=over_ns is not None)
     if over_ns is None and fault.is_probable and rule.doubt:
         advice[0] = advice[0]._replace(why=f"{advice[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
@@ -143,7 +141,7 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
         time_text: Formats a time.
     """
     if state.health.level is Health.UNKNOWN:
-        advice = _proved_steps(state, time_text) or list(_connection_steps(state))
+        advice = list(_connection_steps(state))
         if advice:
             return advice[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
 
@@ -200,18 +198,6 @@ def quorum_steps(state: ClusterState) -> Iterator[Step]:
     if 0 < missing < len(lost_voters):
         which = " or ".join(lost_voters) if missing == 1 else f"{missing} of {', '.join(lost_voters)}"
         yield Step(f"Bringing back {which} restores the quorum.")
-
-
-def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
-    """Return the advice for what a source has proved while no member is known, so that there is no incident."""
-    if state.members:
-        return []
-    for observer in state.active_observers:
-        if observer.report.conditions:
-            condition = observer.report.conditions[0]
-            fault = Fault(cause=condition.cause, since_ns=state.now_ns)
-            return _fault_steps(fault, condition.nodes, None, state, time_text)
-    return []
 
 
 def _connection_steps(state: ClusterState) -> Iterator[Step]:

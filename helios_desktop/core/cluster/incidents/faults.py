@@ -86,14 +86,13 @@ _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
 """Candidates are cached, because only the last few spans of a long incident change from tick to tick."""
 
 
-def find_faults(spans: Sequence[FindingSpan], *, is_exact: bool = False) -> tuple[Fault, ...]:
+def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
     """Combine the spans of an incident into faults, each of which is a cause together with its symptoms.
 
     A span of a rule with `Scope.EFFECT` becomes a fault of its own only if no cause accounts for it.
 
     Args:
         spans: The spans of one incident: at least one, and all with a cause in `RULES`.
-        is_exact: The source has proved each span, so that even the shortest counts.
 
     Returns:
         At least one fault, in the order in which they began.
@@ -101,8 +100,7 @@ def find_faults(spans: Sequence[FindingSpan], *, is_exact: bool = False) -> tupl
     candidates = list(_candidates(spans))
     causes = [candidate for candidate in candidates if candidate.rule.scope is not Scope.EFFECT]
     effects = [candidate for candidate in candidates if candidate.rule.scope is Scope.EFFECT]
-    meaningful_causes = causes if is_exact else _meaningful(causes)
-    troubles = meaningful_causes + _unexplained(effects, causes)
+    troubles = _meaningful(causes) + _unexplained(effects, causes)
 
     # Trouble that another one explains is only a symptom. It belongs to the root with which it shares most time.
     explainers = [trouble for trouble in troubles if trouble.rule.explains]
@@ -127,7 +125,7 @@ def with_observed_faults(incident: Incident) -> Incident:
     spans = [span for span in incident.spans if not is_pattern(span)]
     if not spans:
         return incident
-    faults = [*patterns, *find_faults(spans, is_exact=incident.is_logged)]
+    faults = [*patterns, *find_faults(spans)]
     return replace(incident, faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)))
 
 
@@ -227,7 +225,6 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
         was_leader=first.was_leader and since_ns - first.since_ns <= NOTICED_NS,
         detail=measurement.detail,
         value=measurement.value,
-        variant=measurement.variant,
     )
 
 

@@ -41,8 +41,6 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     writes = tick.facts.writes.writes
     if writes is Writes.STOPPED:
         incident = replace(incident, saw_outage=True)
-    if tick.is_exact:  # such ticks are not seconds
-        return incident
 
     advances = tick.facts.state.writes.advances
     if advances and advances[-1].after_ns > incident.since_ns:
@@ -62,9 +60,7 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
     facts = tick.facts
     evidence = tick.facts.evidence
     left = sum(not facts.members[node].is_lost for node in evidence.voters)
-    # Members without a log may be down as well, unless there is a leader.
-    is_known = not tick.is_exact or facts.leadership.exists or left < evidence.quorum
-    if is_known and (incident.votes is None or left < incident.votes.left):
+    if incident.votes is None or left < incident.votes.left:
         incident = replace(incident, votes=Votes(left, len(evidence.voters), evidence.quorum))
 
     old_leader = tick.leader_before(incident.since_ns, within_ns=incident.since_ns)  # however long ago

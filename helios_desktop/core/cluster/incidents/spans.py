@@ -41,13 +41,11 @@ class TickFindings:
     Attributes:
         spans: A new span for each finding and member, by `FindingSpan.key`. Causes come before effects.
         findings: Each new span, paired with its finding.
-        is_exact: The source reports each change at its true time, so that nothing happens between two ticks.
     """
 
     def __init__(self, facts: Facts, findings: Iterable[Finding]) -> None:
         self.facts = facts
         self.now_ns = facts.now_ns
-        self.is_exact = facts.evidence.capabilities.has_hindsight
         self.spans: dict[tuple[object, ...], FindingSpan] = {}
         self.findings: list[tuple[FindingSpan, Finding]] = []
         for finding in findings:
@@ -67,13 +65,13 @@ class TickFindings:
             return self._extended(span, new_span)
         if span.is_past:
             return replace(span, is_open=False)
-        would_be_found = self.is_exact or RULES[span.cause].is_visible(self.facts, span.node)
+        would_be_found = RULES[span.cause].is_visible(self.facts, span.node)
         return self._ended(span) if would_be_found or self._is_replaced(span) else span
 
     def _observed_ns(self, span: FindingSpan, most_ns: int) -> int:
         """Return how much of the time since the span was last found counts as observed."""
         gap_ns = max(0, self.now_ns - span.last_ns)
-        return gap_ns if self.is_exact else min(gap_ns, most_ns)
+        return min(gap_ns, most_ns)
 
     def _extended(self, span: FindingSpan, new_span: FindingSpan) -> FindingSpan:
         if new_span.value is None:
@@ -101,7 +99,7 @@ class TickFindings:
         is_unreported = member is not None and member.reason is not None and member.reason.evidence is None
         was_just_found = self.now_ns - span.last_ns <= _UNSEEN_NS
         is_return_unseen = span.is_lost and is_unreported
-        is_end_seen = self.is_exact or (was_just_found and not is_return_unseen)
+        is_end_seen = was_just_found and not is_return_unseen
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
     def remembered(self) -> tuple[FindingSpan, ...]:
@@ -119,7 +117,7 @@ class TickFindings:
         rule = RULES[finding.cause]
         now_ns = self.now_ns
         since_ns = now_ns if finding.since_ns is None else min(finding.since_ns, now_ns)
-        lingers_ns = 0 if self.is_exact else finding.lingers_ns or rule.lingers_ns
+        lingers_ns = finding.lingers_ns or rule.lingers_ns
         until_ns = now_ns - lingers_ns if finding.until_ns is None else finding.until_ns
 
         if rule.is_planned and finding.level is not Health.CRITICAL:
@@ -150,7 +148,6 @@ class TickFindings:
                 was_leader=self.leader_before(since_ns) == node,
                 detail=finding.detail,
                 value=finding.value,
-                variant=finding.variant,
             )
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 
@@ -191,8 +188,6 @@ class TickFindings:
         state = self.facts.state
         rule = RULES[finding.cause]
         since_ns = finding.since_ns
-        if self.is_exact:
-            return since_ns is not None
 
         first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=self.now_ns)
         blind_until_ns = state.blind_spans[-1].until_ns if state.blind_spans else None

@@ -5,7 +5,6 @@ from itertools import chain, groupby, pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import Rule
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Ending, Fault, Title, nodes_of
 from helios_protocol.timestamps import NS
@@ -144,12 +143,6 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
     return text
 
 
-def rule_of(part: Part) -> Rule:
-    """Return the rule of faults with one cause, in the words of their variant if they all have the same."""
-    variants = {fault.variant for fault in part}
-    return RULES[part[0].cause].worded_for(variants.pop() if len(variants) == 1 else "")
-
-
 def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:
     """Describe faults with one cause in the words of their rule, without a full stop.
 
@@ -159,7 +152,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
         is_timed: Include the duration if the faults are over.
         is_leader: Add "the leader" after the member's name.
     """
-    rule = rule_of(part)
+    rule = RULES[part[0].cause]
     nodes = nodes_of(part)
     is_in_turn = _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""

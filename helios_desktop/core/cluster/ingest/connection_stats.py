@@ -68,7 +68,7 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
 
     if observation.epoch != connection.epoch:
         connection = replace(connection, epoch=observation.epoch)
-    if observation.kind in {Kind.FRAME, Kind.REST, Kind.LOG}:
+    if observation.kind in {Kind.FRAME, Kind.REST}:
         traffic = _count(traffic, reading, observation, is_status=is_status, has_topics=capabilities.has_topics)
     if reading.is_resumed:
         connection = replace(connection, is_catching_up=True)
@@ -94,8 +94,6 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         is_late = now_ns - (freshness.last_status_ns or 0) > after.valid_ns
         freshness = Freshness(now_ns, steady_ns=now_ns if is_late else freshness.steady_ns, is_stale=False)
         after = replace(after, freshness=freshness, raft_disabled=None)
-    elif reading.is_status_withdrawn:
-        after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))
 
     if reading.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))

@@ -46,7 +46,7 @@ class Adviser:
 
     def blind_spot(self, evidence: Evidence, /) -> str:
         """Return a text for the user about what cannot be monitored, for `ClusterHealth.blind_spot`; "" for nothing."""
-        if evidence.has_peer_reports or evidence.capabilities.has_hindsight:
+        if evidence.has_peer_reports:
             return ""
         named = {observer.node for observer in evidence.state.observers.values()}
         unwatched = [node for node in evidence.state.members if node not in named]

@@ -3,37 +3,34 @@
 Health, incidents, alerts, advice, their descriptions, the graphs and `docs/rules.md` all follow from it.
 """
 
-import dataclasses
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
-from typing import Final, Literal, NamedTuple, Self
+from typing import Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.member_facts import is_any_back
 from helios_desktop.core.cluster.health.round_trips import find_intervals
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health, Reachability
-from helios_desktop.core.model.incident import LOST_CLUE, Clue
-from helios_desktop.core.model.report import MemberReport, ProvedCondition
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import capitalized, members_text
 from helios_protocol.names import sorted_names
 
 HEALTH: Final = "health"
 """This is the topic of all incidents that are not about a standing condition."""
 SILENCE: Final = frozenset({"unreachable", "silent", "not_responding"})
-DELAYS: Final = frozenset({"not_responding", "slow_replication", "slow_requests", "failed_requests"})
+DELAYS: Final = frozenset({"not_responding", "slow_replication"})
 STALLS: Final = DELAYS | {"not_applying"}
 """For `Rule.explains`, these say what a member looks like if it is lost, its messages are late, or it is slow.
 
 Here and wherever else a rule is named, it may be that of a plugin. If that is absent, the name matches nothing.
 """
 ON_HOST: Final = "ssh {host} "
-_LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 
 
 class Scope(Enum):
@@ -90,14 +87,6 @@ class Step(NamedTuple):
     link: str = ""
 
 
-class Words(NamedTuple):
-    """The texts that replace the fields of the same names in a `Rule`."""
-
-    label: str
-    active: str
-    resolved: str
-
-
 class Variant(NamedTuple):
     """Texts that replace those of a `Rule` if an incident's clues select them. An empty field replaces nothing.
 
@@ -105,13 +94,11 @@ class Variant(NamedTuple):
         why: The explanation of the fault, without a full stop.
         advice: What to do while the fault lasts.
         review: What to do when the fault is over.
-        words: `Rule.label`, `Rule.active` and `Rule.resolved`, for a finding that names this variant.
     """
 
     why: str = ""
     advice: Sequence[Step] = ()
     review: Sequence[Step] = ()
-    words: Words | None = None
 
 
 @dataclass(frozen=True)
@@ -314,13 +301,6 @@ class Rule:
                 return self.variants[suffix]
         return Variant()
 
-    def worded_for(self, variant: str) -> Self:
-        """Return the rule with the `Variant.words` of a key of `variants`; itself for any other text."""
-        words = self.variants.get(variant, Variant()).words
-        if words is None:
-            return self
-        return dataclasses.replace(self, label=words.label, active=words.active, resolved=words.resolved)
-
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Evaluate the rule, and return its findings with their cause and their clues. `merge` adds the headlines.
 
@@ -329,12 +309,8 @@ class Rule:
             explained: The members for which a better cause was found. A rule with `Scope.CAUSE` drops its DEGRADED
                 findings that are only about such members.
         """
-        # With hindsight, the source has proved all that there is. A rule would misread its rare reports.
-        inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
-        proved = self._find_proved(facts) if self.name in facts.evidence.conditions else ()
-
         findings = []
-        for finding in (*proved, *inferred):
+        for finding in self.condition(facts):
             can_be_explained = self.scope is Scope.CAUSE and finding.level is Health.DEGRADED and bool(finding.nodes)
             if can_be_explained and explained >= set(finding.nodes):
                 continue
@@ -360,40 +336,8 @@ class Rule:
                 since_ns=min(times_ns, default=None),
                 text=first.text if finding.text in first.text else f"{first.text} {finding.text}",
                 clues=first.clues + finding.clues,
-                variant=first.variant if first.variant == finding.variant else "",
             )
         return [self._with_headline(finding) for finding in merged.values()]
-
-    def _find_proved(self, facts: Facts) -> Iterator[Finding]:
-        """Yield what a source has itself proved with this cause."""
-        for condition in facts.evidence.conditions[self.name]:
-            yield Finding(
-                nodes=condition.nodes,
-                text=condition.text,
-                level=_LEVELS.get(condition.severity, Health.HEALTHY),
-                evidence=next(iter(condition.evidence), None),
-                since_ns=condition.since_ns,
-                is_probable=condition.is_probable,
-                detail=condition.detail,
-                value=condition.value,
-                variant=condition.variant,
-                clues=self._logged_clues(condition) if facts.evidence.capabilities.has_hindsight else (),
-            )
-
-    def _logged_clues(self, condition: ProvedCondition) -> tuple[Clue, ...]:
-        """Return a clue for the two best lines that show it, and a mark for each member that is lost."""
-        node = condition.nodes[0] if len(condition.nodes) == 1 else ""
-        value = condition.value or 0
-        kind = f"{self.name}:{condition.variant}" if condition.variant else self.name
-        best_line = condition.evidence[0] if condition.evidence else None
-
-        clues = [Clue(kind=kind, node=node, text=condition.text, message=best_line, value=value)]
-        if len(condition.evidence) > 1:
-            related_line = condition.evidence[1]
-            clues.append(Clue(kind=f"{self.name}:2", text="A related line:", message=related_line, value=value))
-        if condition.is_lost:
-            clues += [Clue(kind=LOST_CLUE, node=node) for node in condition.nodes]
-        return tuple(clues)
 
     def _with_clues(self, finding: Finding) -> Finding:
         if finding.clues:
@@ -404,11 +348,10 @@ class Rule:
         return replace(finding, clues=(clue,))
 
     def _with_headline(self, finding: Finding) -> Finding:
-        rule = self.worded_for(finding.variant)
-        phrase = rule.phrase(
+        phrase = self.phrase(
             finding.nodes, finding.detail, is_probable=finding.is_probable, is_over=False, duration="", is_leader=False
         )
-        label = f"Probably {rule.label[:1].lower()}{rule.label[1:]}" if finding.is_probable else rule.label
+        label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if finding.is_probable else self.label
         return replace(finding, headline=capitalized(phrase, *finding.nodes), label=label)
 
     def phrase(

@@ -1,7 +1,7 @@
 """A member was restarted three times within 5 min, and never ran for more than 2 min in between.
 
 On etcd, twice is enough if members take turns, which a single rolling restart does not explain.
-Only its log shows how a process ended. There, a clean shutdown does not count; without it, the cause is probable.
+The monitor cannot tell a crash from a clean shutdown, so the cause is only probable.
 """
 
 import dataclasses

@@ -1,1 +1,1 @@
-"""Rules about certificates and handshakes."""
+"""Rules about TLS certificates."""

@@ -21,8 +21,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     earlier = facts.recent(cause="flapping")
     window_ns = facts.now_ns - FLAPPING_NS
     since_ns = window_ns if earlier is None else min(window_ns, earlier.since_ns - 1)
-    # The logs have judged their own elections. What explained them is not known here.
-    elections = find_elections(facts.state, max(since_ns, facts.state.logged_until_ns or 0))
+    elections = find_elections(facts.state, since_ns)
     # A single voter has no follower that could miss a heartbeat.
     if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
         return

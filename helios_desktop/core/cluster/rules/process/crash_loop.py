@@ -1,6 +1,6 @@
 """A member was restarted three times within 5 min, and never ran for more than 2 min in between.
 
-Only its log shows how a process ended. There, a clean shutdown does not count; without it, the cause is probable.
+The monitor cannot tell a crash from a clean shutdown, so the cause is only probable.
 """
 
 from collections.abc import Iterator

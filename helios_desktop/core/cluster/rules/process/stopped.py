@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.rules.lost_members import (
     loss,
     lost_members,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, Words, is_back
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, is_back
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import REPORTED_STOP_CLUE, Clue
@@ -90,22 +90,12 @@ _FIND_EXIT: Final = Step(
     "The journal of its service has the signal or the exit code, unless the machine went down.",
     ON_HOST + "{log}",
 )
-_FIND_CRASH: Final = Step(
-    "Find out what ended the process of {host}, around {at}.",
-    "The journal of its service has the signal or the exit code.",
-    ON_HOST + "{log}",
-)
 _FIND_KILL: Final = Step(
     "Check the system log of {host} for an out-of-memory kill.",
     command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the present boot
 )
-_AFTER_CRASH: Final = (_FIND_CRASH, _FIND_KILL)
 _VARIANTS: Final = {
     "reported": Variant("{who} {was} not running, as {its} gateway{pl} reported", (_START, _READ_LOG), (_READ_LOG,)),
-    "crashed": Variant("the process{es} of {who} crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
-    "killed": Variant("the process{es} of {who} {was} killed or crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
-    "shut_down": Variant(words=Words("Stopped", "{nodes} {is} stopped", "{nodes} {was} stopped{duration}")),
-    "machine_lost": Variant("the machine{pl} of {who} {was} probably lost"),
 }
 
 RULE = Rule(

@@ -2,7 +2,6 @@
 
 import pytest
 
-from helios_desktop.core.cluster.view import end_hindsight
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 pytestmark = pytest.mark.slow
@@ -39,16 +38,3 @@ def test_restarts_of_one_follower_explain_no_election() -> None:
         cluster.change("abc", term=term)
         cluster.run(10)
     assert ("flapping", "") in cluster.found
-
-
-def test_elections_from_the_logs_are_not_judged_again() -> None:
-    cluster = FakeEtcdCluster()
-    for term in range(3, 7):
-        cluster.change("a", started_s=10 * (term - 2))
-        cluster.change("abc", term=term)
-        cluster.run(10)
-    cluster.state = end_hindsight(cluster.state)
-    for name in "abc":
-        cluster.connect(name)
-    cluster.run(5)
-    assert ("flapping", "") not in cluster.found

@@ -1,1 +1,0 @@
-"""Finds faults and outages in the timelines."""

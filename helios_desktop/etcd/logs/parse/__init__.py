@@ -1,1 +1,0 @@
-"""Turns files, archives and the output of journald into log lines without secrets."""

@@ -1,1 +1,0 @@
-"""Turns log lines into a timeline per member, by one clock, and into the periods of the leaders."""

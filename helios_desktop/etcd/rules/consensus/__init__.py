@@ -1,1 +1,0 @@
-"""Rules about elections and the quorum."""

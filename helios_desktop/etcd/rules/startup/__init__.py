@@ -1,1 +1,0 @@
-"""Rules about why a member does not start."""
