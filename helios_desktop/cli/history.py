@@ -55,24 +55,21 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
 
 
 def history_for_range(name: str, bounds: TimeRange, zone: tzinfo | None) -> Path | None:
-    """Return `history_of` a cluster; None also if `--since` asks for logs, which have no gaps.
+    """Return `history_of` a cluster, or None if the command should connect instead.
 
     Raises:
-        CommandError: The range is in the past of a Helios cluster that has no history, or `history_of` fails.
+        CommandError: The range is in the past of a cluster that has no history, or `history_of` fails.
     """
     texts, saved_id = _addresses_and_id(name)
     try:
-        address = parse_addresses("\n".join(texts))[0]
+        parse_addresses("\n".join(texts))
     except AddressError:
         return None  # connecting says what is wrong with it
-    has_logs = address.is_ssh or (not saved_id and source_of_scheme(name) is not None)
-    if has_logs and bounds.since is not None and bounds.until is None:
-        return None
     path = history_of(name, zone)
-    if path is None and not (saved_id or has_logs or looks_like_address(name)):
+    if path is None and not (saved_id or source_of_scheme(name) or looks_like_address(name)):
         with suppress(SavedClusterError):
             raise CommandError(ExitCode.USAGE, f"No saved cluster named “{name}”. {saved_names_text(SavedClusters())}")
-    if path is None and address.is_helios and not bounds.is_open:
+    if path is None and not bounds.is_open:
         advice = "Check the name. The window records a cluster while it is open; to record from now on, use --for 60."
         raise CommandError(ExitCode.FAILURE, f"There is no history of {name} on this machine. {advice}")
     return path

@@ -1,20 +1,17 @@
 """Runs a monitor for a command: until its time is over, the user stops it, or no connection can be made."""
 
 import asyncio
-import sys
 import time
 from collections.abc import AsyncIterator, Callable
-from contextlib import AsyncExitStack, ExitStack, asynccontextmanager, nullcontext
+from contextlib import ExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass
-from datetime import tzinfo
 from functools import partial
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.output import Output, ProgressLine, print_ending, print_message
+from helios_desktop.cli.output import Output, print_ending, print_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
-from helios_desktop.cli.time_options import past_ns
 from helios_desktop.core.alerts.alerting import notifying
 from helios_desktop.core.alerts.channels import channels_of
 from helios_desktop.core.cluster.history.roles import unknown_ns
@@ -27,7 +24,7 @@ from helios_desktop.core.export.meta import quality_lines
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import duration_text, size_text
+from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
@@ -38,16 +35,12 @@ from helios_desktop.core.monitor.first_connection import (
     failure_kind,
     failure_message,
 )
-from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.registry import is_message
-from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.terminal import escaped_line
 from helios_protocol.topics import Topic
-from helios_system.tasks import Tasks
 
 CLOSE_TIMEOUT_S: Final = 1.5
 
@@ -70,26 +63,18 @@ class LiveCluster:
 
 
 @asynccontextmanager
-async def open_cluster(
-    source: GivenSource, *, notifies: bool = False, since: Instant | None = None, zone: tzinfo | None = None
-) -> AsyncIterator[LiveCluster]:
+async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
     """Yield the live cluster of the command line. Raises `ResolveError` and `CommandError`.
 
     Args:
         source: The command's SOURCE and its options.
         notifies: Whether to send the cluster's alerts to the webhook and the command in the settings.
-        since: The monitor begins with the cluster's logs from this time on; None begins now.
-        zone: The time zone of a time of day in `since`; None for local time.
     """
-    since_ns = None if since is None else past_ns(since, zone)
     settings = alert_settings(SettingsFile()) if notifies else None
     async with (
-        open_cluster_config(source) as given,
-        nullcontext() if settings is None else notifying(given, journal_folder(), lambda: settings) as alerting,
-        AsyncExitStack() as stack,
+        open_cluster_config(source) as config,
+        nullcontext() if settings is None else notifying(config, journal_folder(), lambda: settings) as alerting,
     ):
-        stack.push_async_callback((tasks := Tasks()).close)
-        config = given if since_ns is None else await _read_past(given, since_ns, tasks, sys.stderr)
         now_ns = make_clock()
 
         def make_monitor(appender: JournalAppender | None) -> Monitor:
@@ -106,23 +91,6 @@ async def open_cluster(
             return monitor
 
         yield LiveCluster(config, now_ns, make_monitor)
-
-
-async def _read_past(config: ClusterConfig, since_ns: int, tasks: Tasks, err: TextIO) -> ClusterConfig:
-    """Return the configuration with its past, after printing the remarks about it. Raises `CommandError`."""
-    line = ProgressLine(err)
-    line.show(f"helios-desktop: connecting to {config.name}")
-    try:
-        config = await with_logged_past(
-            config, since_ns, tasks, lambda done, _total: line.show(f"helios-desktop: reading logs: {size_text(done)}")
-        )
-    except FilesError as error:
-        raise CommandError(ExitCode.FAILURE, str(error)) from None
-    finally:
-        line.clear()
-    for remark in config.remarks:
-        print_message(err, escaped_line(remark))
-    return config
 
 
 def alert_settings(file: SettingsFile) -> AlertSettings:
@@ -286,7 +254,7 @@ class EventCounters:
             parts.append(f"{state.health.leader} is leader in term {state.health.term}")
         elif state.leaderships:
             parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
-        # The state also has those from before, if logs were read.
+        # The state also contains outages from the demo's simulated past.
         if outages := [outage for outage in state.outages if (outage.ended_ns or now_ns) >= self._since_ns]:
             longest = max(outages, key=lambda outage: outage.weight)
             parts.append(longest.phrase + longest.among(outages))

@@ -86,9 +86,9 @@ class GivenSource:
         return GivenSource(recording=path), TimeRange(from_now(bounds.since), from_now(bounds.until))
 
     def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
-        """Raise `click.UsageError` for `--until` with a live cluster, or `--for` with a recording."""
-        if self.recording is None and bounds.until is not None:
-            raise click.UsageError("--until works only with a recording; for a live cluster use --for.")
+        """Raise `click.UsageError` for a time range with a live cluster, or `--for` with a recording."""
+        if self.recording is None and not bounds.is_open:
+            raise click.UsageError("--since and --until work only with recorded data; for a live cluster use --for.")
         if self.recording is not None and for_s is not None:
             raise click.UsageError("--for works only with a live cluster; for a recording use --since and --until.")
 

@@ -12,7 +12,7 @@ from typing import Any, Final
 
 import click
 
-from helios_desktop.cli.options import Callback, Decorator, EtcdOption
+from helios_desktop.cli.options import Callback, Decorator
 from helios_desktop.cli.output import print_message
 from helios_desktop.core.model.formatting import log_time_text, time_text
 from helios_desktop.core.recordings.time_arguments import (
@@ -41,8 +41,6 @@ class TimeRange:
 
 
 WHOLE_RECORDING: Final = TimeRange()
-AFTER_LOGS_S: Final = 10.0
-"""With `--since` alone, a live cluster is watched for this long, to see which incidents still last."""
 
 
 def instant(text: str) -> Instant:
@@ -63,7 +61,7 @@ def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | No
 
 
 def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
-    """Return the time of `--since` for a live cluster, whose end is now. Raises `click.UsageError`."""
+    """Return the time of `--since` for a cluster's history, whose end is now. Raises `click.UsageError`."""
     now_ns = time.time_ns()
     try:
         since_ns = resolve_aloud(since, now_ns - DAY_NS + 1, now_ns, zone)
@@ -101,18 +99,11 @@ def utc(meaning: str) -> Decorator:
     return click.option("--utc", "zone", is_flag=True, callback=zone, help=meaning)
 
 
-since_in_logs: Final = click.option(
-    "--since",
-    metavar="T",
-    type=instant,
-    cls=EtcdOption,
-    help="Begin with etcd's logs, over SSH or on a member: since a time like 10:30, or a time ago like 12h.",
-)
 _since: Final = click.option(
     "--since",
     metavar="T",
     type=instant,
-    help="Start: 10:30, 2024-01-15T10:30:00+01:00, or 30m (ago, or before a recording's end). Also reads etcd's logs.",
+    help="Start: 10:30, 2024-01-15T10:30:00+01:00, or 30m (ago, or before a recording's end).",
 )
 _until: Final = click.option("--until", metavar="T", type=instant, help="End, written like --since.")
 

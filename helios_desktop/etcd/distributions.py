@@ -6,8 +6,6 @@ All of this is from the source code of each distribution. `docs/how-to/kubernete
 import shlex
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.report import Capabilities
-
 DEFAULT_PORT: Final = 2379
 
 
@@ -112,41 +110,13 @@ DISTRIBUTIONS: Final = (
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for distribution in DISTRIBUTIONS for port in distribution.metrics))
 """These ports are tried if the distribution is unknown."""
 
-LOG_UNITS: Final = tuple(distribution.unit for distribution in DISTRIBUTIONS if distribution.unit)
-LOG_FILES: Final = tuple(
-    dict.fromkeys(distribution.log_files for distribution in DISTRIBUTIONS if distribution.log_files)
-)
-"""These are the units in the journal and the files that have the log of a member on one of `CLIENT_PORTS`."""
-CLIENT_PORTS: Final = frozenset(distribution.port for distribution in DISTRIBUTIONS)
 _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
-POD: Final = "pod"
-_LAYOUTS: Final = {
-    **{distribution.unit: distribution for distribution in DISTRIBUTIONS if distribution.unit},
-    POD: Distribution("", "", "", "", log_files="/var/log/pods/*/etcd/*.log*"),
-}
-_UNITS: Final = {"k3s-server": "k3s", "k0s": "k0scontroller", "microk8s.daemon-etcd": "snap.microk8s.daemon-etcd"}
-"""These are the units by the name of the program in the journal, if the two names differ."""
-
-
-def layout_of(program: str) -> str:
-    """Return the unit that a program in the journal belongs to, or `POD` for that; "" if it is unknown."""
-    layout = _UNITS.get(program, program)
-    return layout if layout in _LAYOUTS else ""
-
-
-def programs_of_layout(capabilities: Capabilities, period: str) -> dict[str, str]:
-    """Return the placeholders of advice for a result of `layout_of`. Without one, they name no unit or log."""
-    return _programs(_LAYOUTS.get(capabilities.layout, Distribution("", "", "", "")), period, needs_sudo=False)
 
 
 def programs_of(ca_file: str, period: str, *, needs_sudo: bool) -> dict[str, str]:
     """Return the placeholders of advice for the distribution that has this CA file, or else for etcd under systemd."""
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
-    return _programs(found, period, needs_sudo=needs_sudo)
-
-
-def _programs(found: Distribution, period: str, *, needs_sudo: bool) -> dict[str, str]:
     programs = {"sudo": "sudo " if needs_sudo else ""}
     if found.unit:
         journal = f"{programs['sudo']}journalctl -u {found.unit}"

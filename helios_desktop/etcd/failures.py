@@ -5,10 +5,6 @@ from typing import Final
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import MESSAGES, NEXT_STEPS, FailureTexts, Texts
 
-NO_PAST: Final = (
-    "No access to logs: --since reads etcd's logs on its machines. Use ssh://HOST, or “sudo helios-desktop etcd” on a "
-    "member. For a recorder's history, use “helios-desktop fetch”."
-)
 MORE_SESSIONS: Final = "Raise MaxSessions in its sshd_config, then reconnect: this program needs up to 4 sessions."
 INSTEAD_OF_SSH: Final = (
     "Run this program in WSL. Or forward one port per member, as with `ssh -N -L 12379:127.0.0.1:2379 HOST`, and "

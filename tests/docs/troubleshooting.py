@@ -20,7 +20,6 @@ Search this page for the message that you see. These problems are common:
 | a TLS error | run `check`: it says which certificate has expired, who issued it, or which names it is for |
 | no graphs of etcd's disk and database | the metrics are missing: use [`ssh://`](kubernetes.md), or `--metrics-port` |
 | only one etcd member reports through a tunnel | [forward one port per member](etcd.md) |
-| an etcd member does not start | [let the program read its log](kubernetes.md#if-a-member-does-not-start) |
 """
 GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     "Connection refused": (

@@ -180,9 +180,9 @@ async def open_source(source: GivenSource, options: ExportOptions) -> AsyncItera
     source.check_reanalyze(reanalyzes=options.reanalyzes)
     source.check_times(options.bounds, options.for_s)
     if source.recording is None:
-        if options.for_s is None and options.bounds.since is None:
+        if options.for_s is None:
             raise click.UsageError("--for is required with a live cluster that has no history, for example --for 60.")
-        async with open_cluster(source, since=options.bounds.since, zone=options.zone) as cluster:
+        async with open_cluster(source) as cluster:
             yield cluster
         return
     # Analyzing can take minutes, and afterwards only the copy is known.
@@ -257,7 +257,7 @@ async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err:
         recorded = await record_live(
             source,
             journal,
-            for_s=options.for_s or time_options.AFTER_LOGS_S,
+            for_s=options.for_s,
             hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )

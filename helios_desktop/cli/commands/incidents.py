@@ -20,7 +20,7 @@ from helios_desktop.cli.output import Output, has_colours, json_text, print_mess
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row, incident_rows, open_rows
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row
 from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import RangeChecks, checked_curves, what_was_checked
@@ -45,11 +45,6 @@ class IncidentsOptions:
     for_s: float | None = None
     bounds: TimeRange = WHOLE_RECORDING
 
-    @property
-    def watched_s(self) -> float | None:
-        """How long a live cluster is watched; None for no end."""
-        return time_options.AFTER_LOGS_S if self.for_s is None and self.bounds.since is not None else self.for_s
-
 
 @shared.command("incidents")
 @shared.json_lines
@@ -63,7 +58,7 @@ async def command(
     """Print the incidents of a cluster or a recording.
 
     Each has one line. If its faults followed each other, each later one has a line that begins with "then".
-    A live cluster is watched until Ctrl-C. With --since, it prints the past and what still lasts, and exits.
+    A live cluster is watched until Ctrl-C. With --since, it prints the recorded history and exits.
     """
     if not bounds.is_open:
         source, bounds = source.with_history(bounds, for_s)
@@ -78,7 +73,7 @@ async def command(
             return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
     if bounds.is_open and for_s is None and source.cluster.name and has_history(source.cluster.name):
         print_message(err, "this waits for new incidents; to print the history instead, add --since 12h")
-    async with open_cluster(source, since=bounds.since) as cluster:
+    async with open_cluster(source) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
 
 
@@ -110,11 +105,7 @@ async def print_incidents(
         return listener
 
     stream = line_stream(out, as_json=options.as_json, colour=colour)
-    await monitor.run_past()
-    past = incident_rows(monitor.log.events(0), open_rows(monitor.state, monitor.state.now_ns))
-    write_all(stream, _past_lines(sorted(past, key=lambda row: row.at_ns), out, as_json=options.as_json, colour=colour))
-    printed |= {row.incident.subject: (row.incident.sentence, row.incident.severity) for row in past}
-    for_s = options.watched_s
+    for_s = options.for_s
     how_long = "until Ctrl-C" if for_s is None else f"for {duration_text(round(for_s * NS))}"
     announce = partial(print_message, err, f"connected; watching for incidents {how_long}")
     return await print_live(monitor, make_listener, for_s, out=stream, err=err, on_connected=announce)

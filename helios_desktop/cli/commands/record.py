@@ -32,7 +32,6 @@ from helios_desktop.core.journal.manifest import (
 )
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.files import move_existing, remove, restore_moved
 
@@ -49,14 +48,11 @@ class RecordOptions:
 @shared.command("record")
 @shared.new_recording
 @time_options.for_s("Stop after S seconds, or a time like 30m or 1h30m.")
-@time_options.since_in_logs
 @shared.notify
 @cluster_argument
-async def command(
-    *, source: GivenSource, path: Path, overwrites: bool, for_s: float | None, since: Instant | None, notifies: bool
-) -> int:
+async def command(*, source: GivenSource, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
     """Record a cluster to a file, until Ctrl-C or SIGTERM."""
-    async with open_cluster(source, notifies=notifies, since=since) as cluster:
+    async with open_cluster(source, notifies=notifies) as cluster:
         return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)
 
 

@@ -114,7 +114,7 @@ async def command(
     source.check_times(options.bounds, for_s)
     if source.recording is not None:
         return await tail_recording(source.recording, options, out=sys.stdout, err=sys.stderr, colour=has_colours())
-    async with open_cluster(source, notifies=notifies, since=bounds.since) as cluster:
+    async with open_cluster(source, notifies=notifies) as cluster:
         return await tail(cluster.make_monitor(None), options, out=sys.stdout, err=sys.stderr, colour=has_colours())
 
 

@@ -22,7 +22,6 @@ from helios_desktop.cli.output import ProgressLine
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
@@ -67,7 +66,6 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
 )
 @click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800).")
 @reanalyze_option
-@time_options.since_in_logs
 @click.option("--or-terminal", is_flag=True, hidden=True)  # for `make demo`
 @click.option(
     "--version",
@@ -87,7 +85,6 @@ def command(
     size: tuple[int, int] | None,
     reanalyzes: bool,
     or_terminal: bool,
-    since: Instant | None,
 ) -> int | Coroutine[Any, Any, int]:
     """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
@@ -106,18 +103,15 @@ def command(
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
     if screenshot is not None and not source.is_given:
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
-    if since is not None and not source.cluster.name:
-        raise click.UsageError("--since needs an etcd cluster, like ssh://cp1. For a part of a file, use “trim”.")
     source.check_reanalyze(reanalyzes=reanalyzes)
 
-    since_ns = None if since is None else time_options.past_ns(since)
     # The other commands print what happens from now on, and need no past.
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
 
     is_offscreen = screenshot is not None
     for_s = WITHOUT_TERMINAL_S if or_terminal else None
     if not is_offscreen and not has_display():
-        return _without_display(source, for_s, since_ns)
+        return _without_display(source, for_s)
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
 
@@ -125,12 +119,12 @@ def command(
     # `make demo` has already said why Qt is missing, and the package for servers never has it, even with `ssh -X`.
     may_lack_qt = or_terminal or getattr(sys, "frozen", False)
     if can_use_terminal and may_lack_qt and find_spec("PySide6") is None:
-        return _show_in_terminal(source, for_s, since_ns)
+        return _show_in_terminal(source, for_s)
     if problem := _why_no_window():
         if not can_use_terminal:
             raise CommandError(ExitCode.FAILURE, problem)
         click.echo(f"{PROGRAM}: {problem}", err=True)
-        return _show_in_terminal(source, for_s, since_ns)
+        return _show_in_terminal(source, for_s)
 
     from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
@@ -140,7 +134,6 @@ def command(
         demo=source.demo,
         recording=source.recording,
         link=source.link,
-        since_ns=since_ns,
         reanalyzes=reanalyzes,
     )
     size = size or _DEFAULT_SIZE
@@ -159,17 +152,17 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     return matches[0] if matches else ""
 
 
-def _without_display(source: GivenSource, for_s: float | None, since_ns: int | None) -> Coroutine[Any, Any, int]:
+def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
     if not source.is_given:
         advice = f"To watch a cluster in this terminal, specify it, or try “{PROGRAM} --demo”."
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. {advice}")
-    return _show_in_terminal(source, for_s, since_ns)
+    return _show_in_terminal(source, for_s)
 
 
-async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: int | None) -> int:
+async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
     if source.recording is not None:
         return await _show_files_in_terminal(source)
@@ -184,7 +177,7 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: 
         from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
     line.clear()
 
-    async with open_cluster(source, since=since_ns) as cluster:
+    async with open_cluster(source) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()
         if not has_terminal:

@@ -23,7 +23,7 @@ _UNLIMITED_BYTES: Final = 2**62
 
 
 class EarlierObservations(Protocol):
-    """History from the demo or from log files, which a monitor applies before it connects.
+    """History from the demo, which a monitor applies before it connects.
 
     Attributes:
         since_ns: When the history begins.
@@ -59,8 +59,8 @@ class ClusterConfig:
         metrics_port: Where the members have their metrics, 0 to try the usual ports.
         jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
         ask: Asks the user for what SSH needs; None if there is no user.
-        past: Observations from the demo or from logs, which a monitor applies before it connects; or None.
-        remarks: Sentences for the user about that past, or about how a recording was made.
+        past: Observations from the demo, which a monitor applies before it connects; or None.
+        remarks: Sentences for the user about how a recording was made.
         is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
         read_credentials: Reads the credentials again from their file or the keyring, and returns None if there are
             none. The field is None if the credentials cannot change.

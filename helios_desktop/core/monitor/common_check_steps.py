@@ -17,7 +17,6 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
 from helios_desktop.core.sources.check_results import (
-    WAY_OUT_ADVICE,
     CheckStep,
     Outcome,
     RunStep,
@@ -47,8 +46,6 @@ from helios_system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0
 """Metrics are read every two seconds, and several ports may have to be tried."""
-REASON_WITHIN_S: Final = 10.0
-"""The log is read after the second status that fails."""
 CONNECTED_WITHIN_S: Final = 60.0
 """The check waits this long for the login, and for the WebSocket. A session gives up sooner, and says why."""
 PONG_WITHIN_S: Final = 3.0
@@ -406,8 +403,6 @@ class MemberChecks:
     async def try_status(self) -> StepConclusion:
         """Start the session, and wait up to the constructor's `status_s` for a status. Call it before the other steps.
 
-        Over SSH, a failure can take up to `REASON_WITHIN_S` longer, to find the reason in the member's log.
-
         Returns:
             A failed verdict on a connection error or a timeout. Otherwise a verdict that describes the status, which is
             a warning if there are health problems.
@@ -424,12 +419,6 @@ class MemberChecks:
 
         observer = session.observer
         report = observer.report
-        # A member that cannot join its cluster listens, but sends no status. Over SSH, its log says why.
-        may_have_reason = report.status is None and address.is_ssh and observer.connection.phase is not Phase.REJECTED
-        within_s = min(REASON_WITHIN_S, self._status_s)
-        if may_have_reason and await session.wait_for(lambda: session.observer.report.conditions, within_s):
-            text = " ".join(condition.text for condition in session.observer.report.conditions)
-            return StepConclusion(Outcome.FAILED, text, WAY_OUT_ADVICE, Cause.TIMEOUT)
         if report.status is None and report.timed_out is not None:
             text = f"The {observer.server} is running, but its status timed out."
             advice = "Check its disk, and whether it is being defragmented."

@@ -117,7 +117,6 @@ class FirstConnection:
         self._connected_ns: dict[str, int] = {}
         self._failures: dict[str, ConnectionFailure] = {}
         self._last_errors: dict[str, str] = {}
-        self._outage_reasons: set[str] = set()
         self._state = ClusterState()
         self.is_established = False
         self.failure: ConnectionFailure | None = None
@@ -154,13 +153,8 @@ class FirstConnection:
         failure = _combined(failures, state.server)
         if not failure.is_outage:
             self.failure = failure
-            return
-
-        # The log of a member is read a little later. What it proves is news; another error is not.
-        reasons = {condition.text for observer in observers for condition in observer.report.conditions}
-        if self.outage is None or not reasons <= self._outage_reasons:
+        elif self.outage is None:
             self.outage = failure
-            self._outage_reasons = reasons
 
     def timeout_failure(self) -> ConnectionFailure:
         """Return the failure to report if the caller's own deadline passes before `is_established` is set."""
@@ -169,7 +163,6 @@ class FirstConnection:
 
     def _check_gateway(self, observer: ObserverState) -> None:
         name = observer.name
-        proved = " ".join(condition.text for condition in observer.report.conditions)
         if observer.connection.phase in FAILED:
             explanation = failure_message(observer)
             kind = failure_kind(observer.connection.cause)
@@ -177,10 +170,10 @@ class FirstConnection:
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
                 kind = FailureKind.NO_STATUS
                 summary = f"Connected, but no valid status received. {explanation}"
-            self._failures[name] = ConnectionFailure(kind, proved or summary, self._is_outage(observer))
+            self._failures[name] = ConnectionFailure(kind, summary, self._is_outage(observer))
         elif observer.is_down:
             summary = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
-            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, proved or summary, is_outage=True)
+            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, summary, is_outage=True)
         elif observer.connection.phase in CONNECTED:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:

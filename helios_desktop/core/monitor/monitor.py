@@ -211,7 +211,7 @@ class Monitor:
         return checkpoint_of(self._projection, {})
 
     async def run_past(self) -> None:
-        """Apply and record `config.past`, the earlier observations from the demo or from logs, if there are any.
+        """Apply and record `config.past`, the earlier observations from the demo, if there are any.
 
         The event loop runs between batches. Listeners are not called, so the past raises no alert. `run` does this
         itself; call it earlier only to have the state before connecting.

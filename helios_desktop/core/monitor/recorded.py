@@ -45,7 +45,7 @@ def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
         config: The cluster. If it has a `past`, the run starts when that past begins.
         now_ns: The current time, at which the run starts otherwise.
     """
-    about = _names(config) | {"remarks": "\n".join(config.remarks)}
+    about = _names(config)
     started_ns = now_ns if config.past is None else config.past.since_ns
     return RunInfo(started_ns, program_version(), FOLD_VERSION, about)
 
@@ -111,7 +111,7 @@ async def watch(
                 await _record(monitor, on_monitor)
         finally:
             await appender.close()
-        config = replace(monitor.config, past=None, remarks=())
+        config = replace(monitor.config, past=None)
 
 
 async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> None:
@@ -138,13 +138,12 @@ def _history_of(config: ClusterConfig, default: Path) -> History:
 def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
     key = key_of(config)
-    remarks = {"remarks": "\n".join(config.remarks)}
     if history.key.owner and history.key.owner != key.owner:
-        return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS} | remarks
+        return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS}
 
     # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
     places = () if config.is_unattended and key.owner else key.places
-    return _names(config) | remarks | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
+    return _names(config) | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
 
 
 def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:

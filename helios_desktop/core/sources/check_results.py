@@ -11,7 +11,6 @@ from helios_desktop.core.sources.net.failures import SERVER, Failure
 
 WATCH_S: Final = 6.0
 """This is slightly more than a Helios gateway's status period."""
-WAY_OUT_ADVICE: Final = "Open this address in Helios Desktop, which shows the steps to bring the member back."
 STATUS_WITHIN_S: Final = 12.0
 """This allows two status periods of a gateway, and two seconds for the network."""
 

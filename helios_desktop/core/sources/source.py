@@ -5,14 +5,13 @@ It produces observations; its reader turns them into the report of a member (`co
 replay alike. Each class below states what all sources of its kind guarantee:
 
     Source               a name, a reader and its wording
-      FileSource         reads files: etcd's logs
       LiveSource         has addresses, sessions and a connection check
         GatewaySource    connects to a service in front of the cluster: Helios
         MemberSource     connects to the members themselves: etcd
 """
 
 import random
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -20,7 +19,6 @@ from typing import Any, Final, Protocol, runtime_checkable
 
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.check_results import CheckStep, StepConclusion, Steps
-from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -203,31 +201,6 @@ class LocalAccess:
     problem: str = ""
 
 
-class FilesError(Exception):
-    """Logs cannot be read, or contain nothing about a cluster. The message is for the user."""
-
-
-@dataclass(frozen=True)
-class FileContents:
-    """What files say about the past of a cluster.
-
-    Attributes:
-        cluster: The cluster's name.
-        observations: Sorted by time. `FileSource.read_files` returns at least one.
-        remarks: Sentences about what was read, what is missing, and what was corrected.
-        warnings: The logged warnings and errors that no incident explains.
-    """
-
-    cluster: str
-    observations: Iterable[Observation]
-    remarks: tuple[str, ...] = ()
-    warnings: tuple[LogWarning, ...] = ()
-
-
-OnProgress = Callable[[int, int], None]
-"""Takes how many bytes were read, and how many there are, or 0 if that is unknown. It may raise to cancel."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class Wording:
     """The texts that differ between sources.
@@ -238,7 +211,6 @@ class Wording:
         close: The label of the action that closes a recording.
         no_graphs: The placeholder for missing graphs.
         no_incidents: The title of a report without incidents.
-        no_past: Why --since cannot read logs, and what helps.
         no_writes: Says that there is no evidence about writes.
         origin: What a report is based on; "" for the numbers of servers and messages.
         steady: Says that no loss of the members `{}` is known during the time `{when}`.
@@ -250,7 +222,6 @@ class Wording:
     close: str = "Close recording"
     no_graphs: str = "No member metrics"
     no_incidents: str = "No incidents"
-    no_past: str = "No access to logs. For a recorder's history, use “helios-desktop fetch”."
     no_writes: str = "No write was seen, so it is unknown whether writes worked."
     origin: str = ""
     steady: str = "{} took part {when}."
@@ -270,21 +241,6 @@ class Source:
     name: str
     reader: Reader[Any]
     wording: Wording = Wording()
-
-
-@dataclass(frozen=True, kw_only=True)
-class FileSource(Source):
-    """A source that knows only the past, from files.
-
-    Attributes:
-        read_files: Blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`.
-        purpose: Sentences about what such files show.
-        commands: Pairs of a kind of installation, and the command that saves its files.
-    """
-
-    read_files: Callable[[Sequence[Path], OnProgress], FileContents]
-    purpose: str = ""
-    commands: tuple[tuple[str, str], ...] = ()
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -342,8 +298,6 @@ class MemberSource(LiveSource):
         check_ssh: The step of `doctor` for the SSH client of this machine. It blocks.
         local_access: Finds connection settings. It takes the environment variables, and whether to search the files of
             this machine, too.
-        read_past: Reads the members' logs until now. It takes the members, the start, and a progress callback. The
-            observations, if there are any, end by closing an observer. Raises `FilesError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]
@@ -351,4 +305,3 @@ class MemberSource(LiveSource):
     keep_logins: Callable[[Endpoint], AbstractAsyncContextManager[None]]
     check_ssh: Callable[[], StepConclusion]
     local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]]
-    read_past: Callable[[Sequence[Endpoint], EpochNs, OnProgress], Awaitable[FileContents]]

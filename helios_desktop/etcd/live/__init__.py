@@ -1,6 +1,5 @@
 """etcd, over gRPC on its client port."""
 
-from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Final
 
@@ -9,15 +8,12 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.source import (
     ComparingSession,
-    FileContents,
     MemberSource,
-    OnProgress,
     SessionOptions,
     Wording,
 )
 from helios_desktop.etcd.addresses import NAME, PORTS, etcd_endpoints, find_proxy, parse_own_address
 from helios_desktop.etcd.distributions import DEFAULT_PORT
-from helios_desktop.etcd.failures import NO_PAST
 from helios_desktop.etcd.live.access import local_access
 from helios_desktop.etcd.live.reader import READER
 from helios_desktop.etcd.ssh.version import check_ssh
@@ -42,12 +38,6 @@ def _keep_logins(endpoint: Endpoint) -> AbstractAsyncContextManager[None]:
     return SshMachines.keep(endpoint)
 
 
-async def _read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
-    from helios_desktop.etcd.live.past import read_past  # noqa: PLC0415 - few starts need it
-
-    return await read_past(endpoints, since_ns, on_progress)
-
-
 def _check_plan(address: Address) -> tuple[CheckStep, ...]:
     tls = (CheckStep.TLS, CheckStep.CLIENT_CERTIFICATE) if address.is_encrypted else ()
     connecting = (
@@ -59,7 +49,7 @@ def _check_plan(address: Address) -> tuple[CheckStep, ...]:
 MEMBERS: Final = MemberSource(
     name=NAME,
     reader=READER,
-    wording=Wording(address="Client URL", no_past=NO_PAST),
+    wording=Wording(address="Client URL"),
     open_session=_open_session,
     check_plan=_check_plan,
     accepts_tokens=False,
@@ -74,5 +64,4 @@ MEMBERS: Final = MemberSource(
     keep_logins=_keep_logins,
     check_ssh=check_ssh,
     local_access=local_access,
-    read_past=_read_past,
 )

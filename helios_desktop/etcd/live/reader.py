@@ -7,7 +7,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation
+from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation
 from helios_desktop.core.model.report import (
     Capabilities,
     Certificate,
@@ -25,7 +25,6 @@ from helios_desktop.core.model.report import (
 from helios_desktop.core.sources.reader import Reader, Reading
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
-from helios_desktop.etcd.live.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
 from helios_desktop.etcd.live.metrics import Scrape
 from helios_desktop.etcd.live.responses import (
     CERTIFICATE,
@@ -121,9 +120,6 @@ def read(
         result = _read_certificate(memory, report, observation)
     elif observation.source == DATA_HASH:
         result = _read_data_hash(memory, report, observation)
-    elif observation.source == LOG_END:
-        end = parse(LogEnd, observation.text)
-        result = None if end is None else (memory, with_log_end(report, end, observation))
 
     if result is None:
         return Reading(memory, report, is_malformed=True)
@@ -138,8 +134,6 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
     change = parse(ConnectionChange, observation.text)
     if change is None or not change.source:
         return Reading(memory, report)
-    if report.conditions and change.cause not in {*WITH_LOG, Cause.NONE}:
-        report = replace(report, conditions=())
     return _with_pace(memory, report, change)
 
 
@@ -231,8 +225,6 @@ def _read_status(
     own_id = response.header.member_id
     if not own_id.strip("0"):
         return None
-    if report.conditions:
-        report = replace(report, conditions=())
 
     if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):
         if latest.listed.find(own_id) is None and memory.member_id != own_id:

@@ -31,8 +31,6 @@ from helios_desktop.core.sources.source import DataPosition, SessionOptions
 from helios_desktop.etcd.live.certificate_watch import CertificateWatch
 from helios_desktop.etcd.live.etcdctl import with_user
 from helios_desktop.etcd.live.front import list_of_seen, member_behind, read_from
-from helios_desktop.etcd.live.log_end import LOG_END
-from helios_desktop.etcd.live.log_watch import LogWatch
 from helios_desktop.etcd.live.members import MemberFinder, may_list_differ
 from helios_desktop.etcd.live.metrics import Metrics, scrape_of
 from helios_desktop.etcd.live.responses import (
@@ -143,7 +141,6 @@ class EtcdSession:
         self._connect_ms: float | None = None
         self._measured_ns = 0
         self._link: _Link | None = None
-        self._log_watch = LogWatch(self._now_ns, partial(self._emit, LOG_END))
 
         self._is_settled = asyncio.Event()
         """Set after each status but the first of a connection: other servers that the user named may be members."""
@@ -159,14 +156,12 @@ class EtcdSession:
         while not self._is_stopping:
             async with contextlib.aclosing(_Link(self._endpoint, self._options.may_try)) as link:
                 self._link = link
-                link.client.on_lost = self._log_watch.on_closed
                 link.client.before_login = partial(self._confirm_earlier_member, link)
                 try:
                     await run_until_first_end(
                         self._poll_statuses(link),
                         self._poll_metrics(link),
                         self._find_members(link),
-                        self._log_watch.run(link.route),
                         self._until_closed(),
                     )
                 finally:
@@ -302,7 +297,6 @@ class EtcdSession:
         network = "" if self._connect_ms is None else f',"connect_ms":{self._connect_ms}'
         self._observe(STATUS, f'{{"took_ms":{round(took_ms, 1)}{network}{response}}}')
         self._has_status = status is not None
-        self._note_for_log(Cause.NONE if self._has_status else Cause.STATUS_TIMED_OUT)
 
         if not is_first:
             self._observe(MEMBER_LIST, await self._read_members(link, status))
@@ -516,20 +510,10 @@ class EtcdSession:
         is_odd = failure.cause is Cause.NOT_FOUND and self._has_worked
         is_final = needs_user(failure.cause, has_worked=self._has_worked) and not is_odd
         self._announce(Phase.REJECTED if is_final else Phase.BACKOFF, failure)
-        self._note_for_log(failure.cause)
-
-    def _note_for_log(self, cause: Cause) -> None:
-        if cause is Cause.NONE:
-            self._log_watch.on_status()
-        elif not self._is_behind_front:
-            member = self._members.find(self._member_id)
-            self._log_watch.on_failure(cause, "" if member is None else member.name)
 
     def _observe(self, source: str, text: str) -> None:
-        if text and self._phase is Phase.LIVE:
-            self._emit(source, text)
-
-    def _emit(self, source: str, text: str) -> None:
+        if not text or self._phase is not Phase.LIVE:
+            return
         self._on_observation(
             Observation(
                 observer=self._name,

@@ -1,13 +1,9 @@
 """The steps of the connection check for `ssh://`. They have no time limit, since they can ask the user."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager
 
-from msgspec.structs import replace
-
-from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.check_results import (
-    WAY_OUT_ADVICE,
     CheckStep,
     RunStep,
     StepConclusion,
@@ -17,9 +13,7 @@ from helios_desktop.core.sources.check_results import (
     ok,
 )
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import MEMBER, CallError, Failure
-from helios_desktop.etcd.live.log_end import log_end_of, reason_in
-from helios_desktop.etcd.live.log_watch import LAST_WEEK
+from helios_desktop.core.sources.net.failures import MEMBER, CallError
 from helios_desktop.etcd.live.routes.ssh_route import SshRoute
 
 
@@ -44,7 +38,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         try:
             address = await route.locate()
         except CallError as error:
-            return await _with_reason(error.failure, route)
+            return failed(error.failure, server=MEMBER)
         found = route.prepared_site().distribution
         port = f"etcd listens on {address.host_and_port}"
         if found is not None:
@@ -58,20 +52,6 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         yield {step: _catching(run) for step, run in steps.items()}
     finally:
         await route.close()
-
-
-async def _with_reason(failure: Failure, route: SshRoute) -> StepConclusion:
-    """Return the failure, and why the member does not start if its log shows that."""
-    verdict = failed(failure, server=MEMBER)
-    with suppress(CallError):
-        log = await route.read_log(LAST_WEEK)
-        if reason := reason_in(log_end_of(log.files, log.now_ns, "")):
-            return replace(verdict, text=f"{verdict.text} {reason}", advice=WAY_OUT_ADVICE, title="")
-        if failure.cause is Cause.REFUSED and (found := route.prepared_site().distribution) is not None:
-            text = f"{found.name} is installed, but its etcd does not seem to run. {verdict.text}"
-            advice = "Start it, or name another node, whose member shows what happened."
-            return replace(verdict, text=f"{text} No reason was found in a log.", advice=advice, title="")
-    return verdict
 
 
 def _catching(run: RunStep) -> RunStep:

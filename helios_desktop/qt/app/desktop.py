@@ -24,7 +24,6 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.sources.net.endpoint import Ask, Question
-from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.log_file import log_path
 from helios_desktop.core.system.process import exit_signals
@@ -188,7 +187,7 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
             raise
         # After a double click, nobody would see why the program has ended.
         _show_start_error(window, error)
-    except (DemoError, FilesError) as error:
+    except DemoError as error:
         _show_start_error(window, error)
 
     if start.screenshot is not None:
@@ -221,7 +220,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
         # The window covers the terminal, where a question would go unnoticed.
         ask = None if start.screenshot else window.questions.ask
         config = await start.resolve(host.saved_clusters, host.secrets, ask)
-        await host.connect(config, request.since_ns)
+        await host.connect(config)
     elif request.link:
         window.follow_link(request.link)
 
@@ -265,12 +264,12 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
                 window.sign_in(config)
             else:
                 window.show_error("")
-                await host.connect(config, request.since_ns)
+                await host.connect(config)
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
         window.show_error(why_no_demo(error))
-    except (ResolveError, RecordingError, FilesError) as error:
+    except (ResolveError, RecordingError) as error:
         window.show_error(str(error))
 
 

@@ -17,7 +17,6 @@ from PySide6.QtNetwork import QLocalServer, QLocalSocket
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_protocol.timestamps import EpochNs
 from helios_system.portable import IS_WINDOWS
 from helios_system.root import user_id
 
@@ -35,7 +34,6 @@ class OpenRequest(Struct, frozen=True):
         demo: The options of the demo.
         recording: A recording to show, if any.
         link: A link with the address of a cluster; "" for none.
-        since_ns: Begin the cluster's history with its logs since this time; None to read no logs.
         reanalyzes: Analyze the messages of the recording again.
     """
 
@@ -43,7 +41,6 @@ class OpenRequest(Struct, frozen=True):
     demo: DemoOptions = DemoOptions()
     recording: Path | None = None
     link: str = ""
-    since_ns: EpochNs | None = None
     reanalyzes: bool = False
     activation_token: str = msgspec.field(default_factory=lambda: os.environ.get("XDG_ACTIVATION_TOKEN", ""))
     """The launcher's permission to take the focus, without which Wayland raises no window."""

@@ -13,7 +13,6 @@ from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.demo.demo_cluster import why_no_demo
@@ -24,7 +23,6 @@ from helios_desktop.qt.shown import live_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import Tasks
 
 
@@ -95,23 +93,9 @@ class WindowHost:
         except OSError as error:
             raise DemoError(why_no_demo(error)) from error
 
-    async def connect(self, config: ClusterConfig, since_ns: EpochNs | None = None) -> None:
-        """Open a cluster and show it. The window shows whether it can be reached.
-
-        Args:
-            config: The addresses and the credentials.
-            since_ns: First read the cluster's logs since this time, with a progress dialog. None to read no logs.
-
-        Raises:
-            FilesError: The logs cannot be read at all.
-        """
+    async def connect(self, config: ClusterConfig) -> None:
+        """Open a cluster and show it. The window shows whether it can be reached."""
         fleet = self._program.fleet
-        if since_ns is not None:
-            read = partial(with_logged_past, self._program.asking(config), since_ns, self._tasks)
-            config = await ProgressDialog("Reading logs", self.window).follow(read) or config
-            if config.past is not None and (opened := fleet.find(config)) is not None:
-                await fleet.close(opened)
-            self.window.panels.charts.range.show_everything()
 
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
             await fleet.close(replaced)  # it would go on recording the new cluster

@@ -136,10 +136,6 @@ class VisibleRange(QObject):
         self._opens_whole = False
         self._show_length(length_s)
 
-    def show_everything(self) -> None:
-        """Show all data. Unlike `follow`, this is not remembered for the next start."""
-        self._show_length(EVERYTHING)
-
     def _show_length(self, length_s: int) -> None:
         self.length_s = length_s
         self._view.navigator.select_range(None)

@@ -1,13 +1,11 @@
 """Runs a job in a thread, and shows a dialog that can cancel it if it takes a while."""
 
-import asyncio
-from collections.abc import Callable, Coroutine
-from typing import Any, Final, TypeVar
+from collections.abc import Callable
+from typing import Final, TypeVar
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QLabel, QProgressBar, QWidget
+from PySide6.QtWidgets import QProgressBar, QWidget
 
-from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import ModalDialog
@@ -19,7 +17,7 @@ _STEPS: Final = 1_000
 
 
 class ProgressDialog(ModalDialog):
-    """A progress bar and *Cancel* for one job, started with `run` or `follow`. Closing the dialog cancels the job.
+    """A progress bar and *Cancel* for one job, started with `run`. Closing the dialog cancels the job.
 
     Args:
         title: The text of the title bar, such as "Opening the recording".
@@ -46,36 +44,6 @@ class ProgressDialog(ModalDialog):
         """Cancel the job."""
         self.is_cancelled = True
         super().reject()
-
-    async def follow(self, work: Callable[[Callable[[int, int], None]], Coroutine[Any, Any, T]]) -> T | None:
-        """Run a coroutine that transfers bytes, and then delete the dialog.
-
-        The dialog opens with the first report of progress, so that it does not cover an earlier question.
-
-        Args:
-            work: Is given a function to call with the bytes done and the total bytes.
-
-        Returns:
-            The result of `work`; None if the user cancels it. Exceptions from `work` propagate.
-        """
-
-        def on_progress(done: int, _total: int) -> None:
-            if not task.done() and not self.is_cancelled:
-                amount.setText(size_text(done))
-                self.open()
-
-        self.body.insertWidget(self.body.indexOf(self.bar), amount := QLabel())
-        task = asyncio.create_task(work(on_progress))
-        self.rejected.connect(task.cancel)
-        try:
-            return await task
-        except asyncio.CancelledError:
-            if self.is_cancelled:
-                return None
-            raise
-        finally:
-            self.hide()
-            self.deleteLater()
 
     async def run(self, work: Callable[[Progress], T], should_stop: IsCancelled) -> T:
         """Run `work` in a thread, return its result, and delete the dialog. The dialog only opens after `DELAY_MS`.

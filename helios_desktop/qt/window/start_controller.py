@@ -139,7 +139,7 @@ class StartController:
         await self._trash.remove(saved_cluster)
         if (cluster := find_saved(self._host.opened, saved_cluster.id)) is not None:
             # What applied only to its first opening must not happen again.
-            config = dataclasses.replace(cluster.config, begins_history=False, past=None, remarks=())
+            config = dataclasses.replace(cluster.config, begins_history=False, past=None)
             self._closed_configs[saved_cluster.id] = config
             await self._host.close(cluster)
 

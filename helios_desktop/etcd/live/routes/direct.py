@@ -25,11 +25,9 @@ from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
 from helios_desktop.etcd.addresses import socket_address
-from helios_desktop.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.etcd.live.etcdctl import etcdctl_options
-from helios_desktop.etcd.live.node_log import LogRequest, NodeLog, read_here
 from helios_desktop.etcd.live.responses import Member, split_url
-from helios_system.portable import IS_LINUX
 from helios_system.timeouts import patient_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
@@ -164,10 +162,6 @@ class DirectRoute:
         transport.abort()
         return None if certificate is None else certificate.expires_s
 
-    async def read_log(self, request: LogRequest) -> NodeLog:
-        """See `Route`."""
-        return await read_here(request) if has_log_here(self._address) else NodeLog()
-
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
         peers = _addresses(member.peer_urls)
@@ -194,11 +188,6 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
         return True
     peer = transport.get_extra_info("peername")
     return proxy_of(address) is None and peer is not None and Address("http", peer[0], 0).is_loopback
-
-
-def has_log_here(address: Address) -> bool:
-    """Return whether the log of this machine's etcd is that of the member at an address."""
-    return IS_LINUX and address.port in CLIENT_PORTS and _is_this_machine(address)
 
 
 def is_forwarded(address: Address, member: Member) -> bool:

@@ -7,7 +7,6 @@ from typing import Protocol
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import Failure
-from helios_desktop.etcd.live.node_log import LogRequest, NodeLog
 from helios_desktop.etcd.live.responses import Member
 
 
@@ -64,9 +63,6 @@ class Route(Protocol):
 
         If it has expired and is therefore not trusted, return any time in the past.
         """
-
-    async def read_log(self, request: LogRequest) -> NodeLog:
-        """Return the member's log since a time, without secrets; no files if this route has no access to it."""
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return the addresses at which another session may find a member. Its URLs are hostile."""

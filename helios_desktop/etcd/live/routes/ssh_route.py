@@ -20,9 +20,8 @@ from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failu
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, needs_user
 from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2, Tls
 from helios_desktop.core.sources.net.tls_diagnosis import rejection
-from helios_desktop.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.etcd.live.etcdctl import etcdctl_options
-from helios_desktop.etcd.live.node_log import LogRequest, NodeLog
 from helios_desktop.etcd.live.responses import Member, split_url
 from helios_desktop.etcd.live.routes.ssh_site import Site, inspect_site
 from helios_desktop.etcd.ssh.machine import Attempts, PasswordNeededError, SshMachine, SshMachines
@@ -356,13 +355,6 @@ class SshRoute:
         if expires_s is None:
             raise CallError(Failure(Cause.TIMEOUT, "the member has not shown its certificate"))
         return expires_s
-
-    async def read_log(self, request: LogRequest) -> NodeLog:
-        """See `Route`."""
-        site = self.prepared_site()
-        if not site.is_local or self.port not in CLIENT_PORTS:
-            return NodeLog()
-        return await site.read_log(request)
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""

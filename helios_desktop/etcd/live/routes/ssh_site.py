@@ -16,9 +16,8 @@ from helios_desktop.core.sources.net.address import WILDCARD_HOSTS, Address, is_
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
-from helios_desktop.etcd.live.node_log import SCRIPT, LogRequest, NodeLog, read_output
 from helios_desktop.etcd.ssh.errors import last_line
-from helios_desktop.etcd.ssh.machine import PasswordNeededError, SshMachine, session_failure
+from helios_desktop.etcd.ssh.machine import SshMachine, session_failure
 from helios_desktop.etcd.ssh.master import Master, NotStartedError, SshChannel
 
 _FIND_FILES: Final = (
@@ -150,19 +149,6 @@ class Site:
             if name := tls.server_name or default_name:
                 arguments += ["-verify_ip" if is_ip(name) else "-verify_hostname", name]
         return await self._open_with_rights(_OPENSSL, *arguments)
-
-    async def read_log(self, request: LogRequest) -> NodeLog:
-        """Run `node_log.SCRIPT`.
-
-        It uses sudo only if the certificates need that, and never asks. Raises `CallError`.
-        """
-        try:
-            channel = await self._open_with_rights(SCRIPT, *request.arguments)
-        except PasswordNeededError:
-            raise CallError(Failure(Cause.SUDO, "it needs another password")) from None
-        log = await read_output(channel.socket, request)
-        await channel.finish()
-        return log
 
     async def _open_with_rights(self, script: str, *arguments: str) -> SshChannel:
         if self.needs_sudo:

@@ -45,12 +45,10 @@ class EtcdClient:
 
     Attributes:
         before_login: Awaited before the password is sent, and prevents that by raising `CallError`.
-        on_lost: Called before a connection that the member has closed is replaced.
     """
 
     def __init__(self, endpoint: Endpoint, route: Route) -> None:
         self.before_login: Callable[[], Awaitable[None]] | None = None
-        self.on_lost: Callable[[], None] = lambda: None
         self._endpoint = endpoint
         self._route = route
         self._credentials = endpoint.credentials
@@ -140,7 +138,6 @@ class EtcdClient:
         """
         opening = self._opening
         if opening is not None and opening.done() and not opening.exception() and opening.result().is_lost:
-            self.on_lost()
             await self.close()
         opening = self._opening
         if opening is None:
