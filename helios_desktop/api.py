@@ -155,7 +155,6 @@ async def connect(
     key_file: str = "",
     insecure_skip_tls_verify: bool = False,
     metrics_port: int = 0,
-    jump_host: str = "",
     allows_plain_text: bool = False,
     ask: Ask | None = None,
 ) -> AsyncIterator[Cluster]:
@@ -164,7 +163,7 @@ async def connect(
     During an outage, its health is unknown, and `health.detail` says what each address does.
 
     Args:
-        source: An address like localhost:8080 or ssh://cp1, several separated by commas, or the name of a saved
+        source: An address like localhost:8080, several separated by commas, or the name of a saved
             cluster, whose login is used.
         username: The user, for a login with `password`.
         password: The password, if the cluster needs a login.
@@ -175,10 +174,8 @@ async def connect(
         key_file: The PEM file with the key of the client certificate.
         insecure_skip_tls_verify: Accept any certificate, so that anyone on the network path can pose as the cluster.
         metrics_port: Where the members of etcd have their metrics; 0 tries the usual ports.
-        jump_host: Reach ssh:// through this host, as with `ssh -J`.
         allows_plain_text: Send the password or the token unencrypted to another machine.
-        ask: Answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing password.
-            Without it, a connection that needs an answer fails.
+        ask: Supplies a missing password. Without it, a missing password is an error.
 
     Raises:
         ConnectError: The cluster cannot be watched.
@@ -191,7 +188,6 @@ async def connect(
         key_file=Path(key_file) if key_file else None,
         insecure_skip_tls_verify=insecure_skip_tls_verify,
         metrics_port=metrics_port,
-        jump_host=jump_host,
         allows_plain_text=allows_plain_text,
     )
 

@@ -56,12 +56,12 @@ overrides:
   deb:
     depends:
       - libc6 (>= 2.36)
-    # For ssh:// and for the window. A server can omit them with --no-install-recommends.
-    recommends: [openssh-client, libgl1, libegl1, libxcb1, libwayland-cursor0, fontconfig-config, shared-mime-info, desktop-file-utils]
+    # For the window. A server can omit them with --no-install-recommends.
+    recommends: [libgl1, libegl1, libxcb1, libwayland-cursor0, fontconfig-config, shared-mime-info, desktop-file-utils]
   rpm:
     depends:
       - glibc >= 2.36
-    recommends: [openssh-clients, libglvnd-glx, libglvnd-egl, libxcb, libwayland-cursor, fontconfig, shared-mime-info, desktop-file-utils]
+    recommends: [libglvnd-glx, libglvnd-egl, libxcb, libwayland-cursor, fontconfig, shared-mime-info, desktop-file-utils]
 
 deb:
   compression: zstd

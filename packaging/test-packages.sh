@@ -186,8 +186,8 @@ try_service() {
     local cgroup=/sys/fs/cgroup/package-test code=0
     echo "The gateway as a service, as docs/how-to/recorder.md says"
     enter trixie
-    step "install systemd, etcd and sshd"
-    inside apt-get install -y --no-install-recommends systemd-sysv sudo openssl iproute2 etcd-server curl openssh-server
+    step "install systemd and etcd"
+    inside apt-get install -y --no-install-recommends systemd-sysv sudo openssl iproute2 etcd-server curl
     cp packaging/test-service.sh dist/helios-desktop_"$version"_*.deb "$root/root"
     [ ! -e "$cli_archive" ] || tar --extract --file "$cli_archive" --directory "$root/root"
     page_as_script >"$root/root/page.sh"
@@ -209,7 +209,7 @@ TimeoutStartSec=900
 WantedBy=multi-user.target
 END
     inside systemctl enable administrator
-    step "install, configure, start and watch; then etcd directly, over SSH, in the terminal and from its logs"
+    step "install, configure, start and watch; then etcd directly, in the terminal and from its logs"
     unmount # systemd-nspawn has its own mounts
     mount -t cgroup2 cgroup2 /sys/fs/cgroup
     mkdir -p "$cgroup"

@@ -40,14 +40,10 @@ ls /usr/share/helios-desktop/helios-{rules.yml,dashboard.json}
 systemctl stop helios-gateway
 [ "$(systemctl show --property Result --value helios-gateway)" = success ]
 
-# This machine becomes a control plane node of kubeadm, to which root can log in.
+# This machine becomes a control plane node of kubeadm.
 pki=/etc/kubernetes/pki/etcd
 install -D orders-ca.crt $pki/ca.crt
 for kind in crt key; do install -m 600 "orders-client.$kind" "$pki/healthcheck-client.$kind"; done
-ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
-cp .ssh/id_ed25519.pub .ssh/authorized_keys
-echo "StrictHostKeyChecking accept-new" >.ssh/config
-systemctl start ssh
 # An incident for the logs.
 systemctl stop etcd
 sleep 5
@@ -58,7 +54,6 @@ journalctl --unit etcd --output cat | gzip >etcd.log.gz
 for program in /usr/bin/helios-desktop helios-desktop-cli/helios-desktop; do
     [ -e $program ] || continue
     $program check etcd --watch 1
-    $program check ssh://localhost --watch 1
     $program incidents etcd.log.gz | grep -E 'down|stopped|restarted'
     $program report etcd.log.gz --out report.html
     # The terminal view, until it shows the leader.

@@ -56,7 +56,7 @@ async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pyt
 
 async def test_program_is_asked_for_what_is_missing(nodes: Nodes) -> None:
     async def ask(question: api.Question) -> str | None:
-        return "admin123" if question.is_secret else None
+        return "admin123" if "admin" in question.text else None
 
     async with connect(nodes.addresses, username="admin", ask=ask) as cluster:
         assert cluster.health.members

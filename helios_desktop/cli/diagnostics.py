@@ -1,4 +1,4 @@
-"""The checks of `doctor`: libraries, SSH and settings. They change nothing, and connect to no other machine.
+"""The checks of `doctor`: libraries and settings. They change nothing, and connect to no other machine.
 
 Users paste the results into bug reports, so they quote nothing that the user wrote.
 """
@@ -18,7 +18,6 @@ from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.check_results import Outcome, StepConclusion, note, ok
-from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
     display_problem,
@@ -35,7 +34,6 @@ class DiagnosticStep(StrEnum):
 
     VERSIONS = "versions"
     QT = "windows"
-    SSH = "ssh"
     SETTINGS = "settings"
 
 
@@ -51,19 +49,16 @@ class DiagnosticResult(Struct, frozen=True):
 
 def step_name(step: DiagnosticStep) -> str:
     """Return the name of a check."""
-    return step.name if step is DiagnosticStep.SSH else step.name.capitalize()
+    return step.name.capitalize()
 
 
 def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
     """Run all checks, and yield each result as soon as it is known. No asyncio loop may run in this thread."""
-    source = member_source()
     checks: dict[DiagnosticStep, Callable[[], StepConclusion]] = {
         DiagnosticStep.VERSIONS: _check_versions,
         DiagnosticStep.QT: _check_qt,
+        DiagnosticStep.SETTINGS: lambda: _check_settings(settings, saved_clusters),
     }
-    if source is not None:
-        checks[DiagnosticStep.SSH] = source.check_ssh
-    checks[DiagnosticStep.SETTINGS] = lambda: _check_settings(settings, saved_clusters)
 
     for step, check in checks.items():
         started = time.perf_counter()

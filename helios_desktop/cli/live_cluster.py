@@ -200,10 +200,7 @@ class Watch:
 
         can_change = self._monitor.config.read_credentials is not None
         wanted = [observer.connection for observer in observers if observer.connection.phase is not Phase.CLOSED]
-        if wanted and all(
-            connection.phase is Phase.REJECTED and (connection.cause is Cause.SSH_CANCELLED or not can_change)
-            for connection in wanted
-        ):
+        if wanted and not can_change and all(connection.phase is Phase.REJECTED for connection in wanted):
             self.stop(CommandResult(StopReason.CREDENTIALS_REFUSED))
 
     def _on_monitor_done(self, running: asyncio.Task[None]) -> None:

@@ -25,7 +25,7 @@ _SECTIONS: Final = {
     "Screenshot": "--screenshot --after --size",
     "Other options": "--theme --connect --reanalyze --log-level --version --help",
     "TLS": "--ca-file --cert --key --tls-server-name --insecure-skip-tls-verify --allow-plain-text",
-    "etcd": "--endpoints --metrics-port --jump-host",
+    "etcd": "--endpoints --metrics-port",
 }
 """`--help` groups the options into these sections. The first has all others, which are the command's own."""
 _OF_CONNECTIONS: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)

@@ -10,7 +10,7 @@ from typing import Final, TextIO, TypeVar
 import msgspec
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.prompt import CLEAR_LINE, is_asking
+from helios_desktop.cli.prompt import CLEAR_LINE
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.model.event_filter import PatternError
@@ -23,7 +23,6 @@ from helios_desktop.core.system.threads import Progress, run_with_progress
 T = TypeVar("T")
 
 _JOB_ERRORS: Final = (RecordingError, ExportError, PatternError, CancelledError)
-_RETRY_S: Final = 0.1
 
 
 class Output:
@@ -44,14 +43,8 @@ class Output:
         if self._is_closed:
             return
         if not self._lines:
-            asyncio.get_running_loop().call_soon(self._flush_unless_asking)
+            asyncio.get_running_loop().call_soon(self.flush)
         self._lines.append(line)
-
-    def _flush_unless_asking(self) -> None:
-        if is_asking() and self.stream.isatty():
-            asyncio.get_running_loop().call_later(_RETRY_S, self._flush_unless_asking)
-        else:
-            self.flush()
 
     def flush(self) -> None:
         """Write the waiting lines now."""
@@ -114,7 +107,7 @@ class ProgressLine:
 
     def show(self, text: str) -> None:
         """Replace the line."""
-        if self._is_terminal and text != self._shown and not is_asking():
+        if self._is_terminal and text != self._shown:
             self._shown = text
             self._stream.write(CLEAR_LINE + escaped(text))
             self._stream.flush()

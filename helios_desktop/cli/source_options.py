@@ -40,7 +40,7 @@ _LOGIN_HELP: Final = (
 SOURCE_HELP: Final = (
     "SOURCE is the address of a Helios gateway or a recorder, like localhost:8080, several of them separated by "
     f"commas, or the name of a saved cluster. {_LOGIN_HELP}\n\n"
-    "For etcd, it is etcd://10.0.0.1:2379, ssh://[USER@]HOST, or “etcd” for the one on this machine."
+    "For etcd, it is etcd://10.0.0.1:2379, or “etcd” for the one on this machine."
 )
 RECORDING_HELP: Final = "SOURCE can also be a recording."
 _FILE_SUFFIXES: Final = frozenset({".log", ".gz", ".xz", ".tar", ".tgz", ".txt", SUFFIX})
@@ -243,7 +243,7 @@ def _require_source(source: GivenSource) -> None:
         raise click.UsageError("a link works only with the window: enter the server's address, like localhost:8080.")
     if not source.is_given:
         raise click.UsageError(
-            "no cluster given: use --demo, an address like ssh://cp1 or localhost:8080, or the name of a saved cluster."
+            "no cluster given: use --demo, an address like localhost:8080, or the name of a saved cluster."
         )
 
 

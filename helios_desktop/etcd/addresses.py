@@ -1,4 +1,4 @@
-"""The addresses of etcd: as etcdctl takes them, and with `ssh://`. Proxies are found as by etcdctl, too."""
+"""The addresses of etcd: as etcdctl takes them, and legacy `ssh://` ones. Proxies are found as by etcdctl, too."""
 
 import re
 from typing import Final
@@ -16,7 +16,7 @@ _ENDPOINT_SCHEME: Final = re.compile(r"([\w+]+://)?")
 
 
 def parse_own_address(text: str) -> Address | None:
-    """Parse an address with SSH or a unix socket; None for any other. Raises `AddressError`."""
+    """Parse a unix socket or a legacy `ssh://` address; None for any other. Raises `AddressError`."""
     scheme, separator, rest = text.partition("://")
     return ssh_address(rest, NAME) if separator and scheme.lower() == "ssh" else socket_address(text)
 

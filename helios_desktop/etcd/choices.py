@@ -14,19 +14,6 @@ ETCD: Final = ConnectChoice(
     rows=(*FILES, "name"),
     more_title="Username, password, TLS server name",
     more_rows=(*LOGIN, *VERIFICATION, "metrics_port"),
-    has=lambda address: address.source == NAME and not address.is_ssh,
+    has=lambda address: address.source == NAME,
     qualify=etcd_endpoints,
-)
-SSH: Final = ConnectChoice(
-    title="etcd over SSH",
-    subtitle="SSH login only",
-    label="Hosts",
-    example="ubuntu@cp-1.example.com",
-    hint="One per line, as for ssh. Your SSH config and agent are used.",
-    rows=("jump_host", "certificates", *FILES, "name"),
-    more_title="etcd user, TLS server name, metrics port",
-    more_rows=(*LOGIN, *VERIFICATION, "metrics_port"),
-    has=lambda address: address.is_ssh,
-    qualify=lambda text: text if "://" in text else f"ssh://{text}",
-    is_ssh=True,
 )

@@ -114,12 +114,12 @@ _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
 
 
-def programs_of(ca_file: str, period: str, *, needs_sudo: bool) -> dict[str, str]:
+def programs_of(ca_file: str, period: str) -> dict[str, str]:
     """Return the placeholders of advice for the distribution that has this CA file, or else for etcd under systemd."""
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
-    programs = {"sudo": "sudo " if needs_sudo else ""}
+    programs: dict[str, str] = {}
     if found.unit:
-        journal = f"{programs['sudo']}journalctl -u {found.unit}"
+        journal = f"journalctl -u {found.unit}"
         programs |= {"unit": found.unit, "log": f"{journal} {period}", "whole_log": journal}
     elif files := found.log_files.removesuffix("*"):
         # Only root can list these folders, so its shell has to expand the pattern.

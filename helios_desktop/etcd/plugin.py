@@ -13,5 +13,5 @@ ETCD: Final = Plugin(
     rules=rules,
     adviser=EtcdAdviser(),
     failures=FAILURE_TEXTS,
-    choices=(choices.ETCD, choices.SSH),
+    choices=(choices.ETCD,),
 )

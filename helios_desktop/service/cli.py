@@ -72,7 +72,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     "--cluster",
     multiple=True,
     metavar="SOURCE",
-    help="A real cluster: https://node1:8443, etcd://10.0.0.1:2379, ssh://cp1, or a saved name. Can be repeated.",
+    help="A real cluster: https://node1:8443, etcd://10.0.0.1:2379, or a saved name. Can be repeated.",
 )
 @connection_options
 @click.option("--nats", metavar="ADDRESS", help="Divide the clusters among recorders, over NATS JetStream.")

@@ -1,14 +1,13 @@
-"""What differs between systems: the clock, commands, files, pipes, and the texts of errors."""
+"""What differs between systems: the clock, commands, files, and the texts of errors."""
 
 import os
 import re
-import select
 import shlex
 import sys
 import time
 from collections.abc import Iterable
 from pathlib import Path
-from typing import IO, Final
+from typing import Final
 
 # If one system lacks a name, add a function to this package that compares `sys.platform`. mypy needs that.
 IS_WINDOWS: Final = sys.platform == "win32"
@@ -53,40 +52,6 @@ def join_command(words: Iterable[str]) -> str:
 def sqlite_uri(path: Path) -> str:
     """Return the `file:` URI of an absolute path for `sqlite3.connect(..., uri=True)`. Network paths work too."""
     return re.sub("^file://(?!/)", "file:////", path.as_uri())
-
-
-def open_without_waiting(path: Path) -> IO[bytes]:
-    """Open a file for reading, even if it is a pipe that has no writer yet. Raises OSError."""
-    if sys.platform == "win32":
-        descriptor = os.open(path, os.O_RDONLY | os.O_BINARY)
-    else:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
-        os.set_blocking(descriptor, True)
-    return os.fdopen(descriptor, "rb")
-
-
-def create_pipe(path: Path) -> int:
-    """Create a named pipe that only this user can open, and return a non-blocking read-write descriptor.
-
-    The caller must close the descriptor and delete the pipe.
-
-    Raises:
-        OSError: `path` exists or cannot be created, or the platform is Windows.
-    """
-    if sys.platform == "win32":
-        raise OSError("Windows has no pipes in its file system")
-    os.mkfifo(path, 0o600)
-    return os.open(path, os.O_RDWR | os.O_NONBLOCK)
-
-
-def wait_for_data(pipe: IO[bytes], timeout_s: float) -> bool:
-    """Return whether a pipe can be read within this time. On Windows, which cannot wait for a pipe, always True."""
-    return IS_WINDOWS or bool(select.select([pipe], [], [], timeout_s)[0])
-
-
-def allows_scripts(folder: str) -> bool:
-    """Return whether a shell script in this folder can be run as a program. Raises OSError."""
-    return sys.platform != "win32" and not os.statvfs(folder).f_flag & getattr(os, "ST_NOEXEC", 0)
 
 
 def system_reason(error: OSError) -> str:

@@ -93,9 +93,9 @@ def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch:
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "dnf").touch(0o755)
     assert skipped_line(["Skipped: this machine has no IPv6"]) == ""
-    assert skipped_line([missing("jq", "ssh"), missing("etcd"), missing("jq")]) == (
-        "Skipped the tests that need etcd, jq, ssh. "
-        "To get them: packaging/get-servers.sh && sudo dnf install --assumeyes jq openssh-clients"
+    assert skipped_line([missing("jq", "zsh"), missing("etcd"), missing("jq")]) == (
+        "Skipped the tests that need etcd, jq, zsh. "
+        "To get them: packaging/get-servers.sh && sudo dnf install --assumeyes jq zsh"
     )
 
 

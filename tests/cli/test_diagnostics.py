@@ -11,7 +11,6 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.check_results import Outcome
 from tests.support.programs import needs_qt
-from tests.support.systems import posix_shell
 
 
 def result_of(step: DiagnosticStep, folder: Path) -> DiagnosticResult:
@@ -39,34 +38,6 @@ def test_missing_library_is_named_with_its_package(tmp_path: Path, monkeypatch: 
     assert result.outcome is Outcome.NOTE
     assert "libdbus-1.so.3" in result.text
     assert "libdbus-1-3" in result.advice
-
-
-@pytest.mark.parametrize(
-    ("version", "outcome", "text"),
-    [
-        ("OpenSSH_10.0p2 Debian-7, OpenSSL 3.5.1", Outcome.OK, "OpenSSH 10.0."),
-        ("OpenSSH_8.0p1, OpenSSL 1.1.1k", Outcome.NOTE, "prompts"),
-        ("", Outcome.NOTE, "not installed"),
-    ],
-)
-@posix_shell
-def test_missing_or_old_ssh_is_a_note(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, outcome: Outcome, text: str
-) -> None:
-    if version:
-        (tmp_path / "ssh").write_text(f"#!/bin/sh\necho '{version}' >&2\n")
-        (tmp_path / "ssh").chmod(0o700)
-    monkeypatch.setenv("PATH", str(tmp_path))
-    result = result_of(DiagnosticStep.SSH, tmp_path)
-    assert result.outcome is outcome
-    assert text in result.text
-
-
-def test_windows_gets_the_alternatives_to_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.etcd.ssh.version.IS_WINDOWS", True)
-    result = result_of(DiagnosticStep.SSH, tmp_path)
-    assert result.outcome is Outcome.NOTE
-    assert "ssh -N -L" in result.advice
 
 
 def test_settings_errors_have_line_numbers_but_no_content(tmp_path: Path) -> None:

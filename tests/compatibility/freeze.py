@@ -48,7 +48,6 @@ _CLUSTER: Final = SavedCluster(
     tls_server_name="etcd.example.com",
     insecure_skip_tls_verify=True,
     metrics_port=2381,
-    jump_host="bastion",
     allows_plain_text=True,
     topics=frozenset({Topic.STATUS}),
     opaque_token_life_s=60.0,

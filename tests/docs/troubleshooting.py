@@ -18,7 +18,7 @@ Search this page for the message that you see. These problems are common:
 | only one Helios node reports, or the leader is unknown | [enter the gateways of all nodes](helios.md) |
 | `helios-desktop etcd` finds no certificates on a node | use `sudo`: usually only root can read them |
 | a TLS error | run `check`: it says which certificate has expired, who issued it, or which names it is for |
-| no graphs of etcd's disk and database | the metrics are missing: use [`ssh://`](kubernetes.md), or `--metrics-port` |
+| no graphs of etcd's disk and database | no metrics: [record on a node](kubernetes.md), or use `--metrics-port` |
 | only one etcd member reports through a tunnel | [forward one port per member](etcd.md) |
 """
 GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
@@ -36,6 +36,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.NOT_FOUND,
             Cause.NOT_HELIOS,
             Cause.OTHER_CLUSTER,
+            Cause.UNSUPPORTED,
         ),
     ),
     "Authentication failed": (
@@ -50,18 +51,6 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.LOGIN_EXPIRED,
             Cause.REVOKED,
             Cause.PLAIN_TEXT,
-        ),
-    ),
-    "SSH": (
-        "A refused or cancelled login is not repeated until you reconnect. See [what a node needs](kubernetes.md).",
-        (
-            Cause.SSH_UNREACHABLE,
-            Cause.SSH_DENIED,
-            Cause.SSH_HOST_KEY,
-            Cause.SSH_CANCELLED,
-            Cause.SSH_UNUSABLE,
-            Cause.SUDO,
-            Cause.NO_ETCD,
         ),
     ),
     "No messages received": (

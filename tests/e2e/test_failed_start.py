@@ -89,7 +89,7 @@ def test_without_a_terminal_the_start_page_shows_the_error(tmp_path: Path, argum
         (["missing.helios", "--screenshot", "window.png"], 1),
         (["info", "missing.helios"], 1),
         (["--no-such-option"], 2),
-        (["localhost:1", "--jump-host", "bastion"], 2),
+        (["localhost:1", "--tls-server-name", "gateway"], 2),
         (["localhost:1", "--password-file", __file__], 2),
     ],
 )

@@ -1,10 +1,13 @@
-"""Parsing of `ssh://` addresses."""
+"""Saved data from versions with SSH access still loads."""
 
-from dataclasses import replace
+from pathlib import Path
 
+import msgspec
 import pytest
 
 from helios_desktop.core.config.cluster_config import with_tls
+from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase, ToolAccess
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.tls import Tls
@@ -34,21 +37,28 @@ def test_user_and_port_of_the_first_host_apply_to_those_without_a_scheme() -> No
 
 
 def test_password_is_refused_and_not_repeated() -> None:
-    with pytest.raises(AddressError, match="must not contain a password") as raised:
+    with pytest.raises(AddressError, match="not a server address") as raised:
         parse_addresses("ssh://admin:hunter/2@cp1")
     assert "hunter" not in str(raised.value)
 
 
-@pytest.mark.parametrize(
-    "location",
-    ["", "-oProxyCommand=x", "-l@cp1", "a$(id)", "a`id`", "a;b", "a%h", "$(id)@cp1", "cp1:0", "cp1:65536", "cp1:x",
-     "[fe80::1%$(id)]", "cp1/etcd", "cp1/a$(id):2379", "cp1/-a:2379", "cp1?x=1", "cp\N{CYRILLIC SMALL LETTER A}"],
-)  # fmt: skip
-def test_nothing_can_be_an_option_or_reach_a_shell(location: str) -> None:
-    with pytest.raises(AddressError, match="not an SSH address"):
-        parse_address(f"ssh://{location}")
+def test_saved_entry_survives_renames(tmp_path: Path) -> None:
+    ssh_keys = 'addresses = ["ssh://ada@cp1"]\njump_host = "bastion"\n'
+    saved = SavedClusters(tmp_path)
+    saved.path.write_text(f'[profiles.a]\nname = "a"\n{ssh_keys}[profiles.b]\nname = "b"\naddresses = ["gw:1"]\n')
+
+    for cluster in saved.list():
+        saved.save(msgspec.structs.replace(cluster, name=f"new {cluster.name}"))
+
+    assert [cluster.name for cluster in saved.list()] == ["new a", "new b"]
+    assert ssh_keys in saved.path.read_text()
 
 
-def test_derived_address_is_checked_too() -> None:
-    with pytest.raises(AddressError):
-        replace(parse_address("ssh://cp1"), path="/a$(id):2379")
+@pytest.mark.parametrize("diagnosis", ["ssh_session_limit", "sudo_wrong_password", "node_without_bash"])
+def test_recorded_failure_loads(diagnosis: str) -> None:
+    tool = {"host": "cp1", "needs_sudo": True, "ssh_settings": {"User": "ada"}}
+    text = msgspec.json.encode({"phase": "rejected", "cause": "ssh_unusable", "diagnosis": diagnosis, "tool": tool})
+
+    change = msgspec.json.decode(text, type=ConnectionChange)
+
+    assert change == ConnectionChange(Phase.REJECTED, Cause.SSH_UNUSABLE, tool=ToolAccess(host="cp1"))

@@ -89,7 +89,7 @@ def test_version_is_that_of_the_distribution(capsys: pytest.CaptureFixture[str])
     ("arguments", "says"),
     [
         (["--cacert", "ca.pem"], "--ca-file is for a real cluster"),
-        (["--cluster", "ssh://cp1", "--endpoints", "one:2379"], "either --cluster or --endpoints"),
+        (["--cluster", "etcd://cp1", "--endpoints", "one:2379"], "either --cluster or --endpoints"),
         (["--endpoints", "one:2379", "--key", "client.key"], "A private key needs its certificate"),
     ],
 )

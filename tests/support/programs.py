@@ -24,8 +24,6 @@ _PACKAGES: Final = {
     "desktop-file-validate": ("desktop-file-utils",) * 3,
     "ip": ("iproute2", "iproute", "iproute2"),
     "mako": ("mako-notifier", "mako", "mako"),
-    "ssh": ("openssh-client", "openssh-clients", "openssh"),
-    "sshd": ("openssh-server", "openssh-server", "openssh"),
     "systemd-analyze": ("systemd",) * 3,
     "unshare": ("util-linux",) * 3,
 }

@@ -12,7 +12,7 @@ from helios_system.portable import IS_WINDOWS
 
 posix_files: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such modes, links, devices, sockets or names")
 posix_processes: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such signals, limits or terminals")
-posix_shell: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows has no sh, and no ssh://")
+posix_shell: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows has no sh")
 removes_open_file: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot delete or rename an open file")
 variables_with_case: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows ignores the case of a variable's name")
 sets_time_zone: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot change the time zone of a process")

@@ -30,7 +30,7 @@ _DIAGNOSTIC_NAME_WIDTH: Final = max(len(diagnostic_name(step)) for step in Diagn
     help="Only send a test alert to the webhook and the command in the settings.",
 )
 def command(*, as_json: bool, sends_test_alert: bool) -> int | Coroutine[Any, Any, int]:
-    """Check the libraries, SSH and the settings on this machine."""
+    """Check the libraries and the settings on this machine."""
     # This is no coroutine function, because the check of Qt runs a loop of its own.
     if sends_test_alert:
         return send_test_alert(SettingsFile(), as_json=as_json, out=sys.stdout)

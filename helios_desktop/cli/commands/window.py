@@ -6,7 +6,6 @@ import os
 import re
 import sys
 from collections.abc import Coroutine, Iterable
-from contextlib import nullcontext
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
@@ -17,7 +16,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option, recording_of_logs
+from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.output import ProgressLine
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
@@ -96,7 +95,7 @@ def command(
       helios-desktop --demo                       a simulated cluster
       helios-desktop node1:8080 --user admin      a Helios gateway
       helios-desktop export prod --out night.csv  what the window recorded
-      helios-desktop ssh://admin@cp1              a live etcd, over SSH
+      helios-desktop etcd://10.0.0.1:2379         a live etcd
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
     # It returns the exit code of the window, or the coroutine that shows `source` in the terminal instead.
     if screenshot is None and (after_s is not None or size is not None):
@@ -165,7 +164,7 @@ def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any,
 async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
     if source.recording is not None:
-        return await _show_files_in_terminal(source)
+        return await _show_files_in_terminal(source, source.recording)
 
     has_terminal = _has_terminal()
     line = ProgressLine(sys.stderr)
@@ -185,12 +184,11 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
         return await show_terminal_view(monitor, sys.stderr, is_demo=source.cluster.is_demo)
 
 
-async def _show_files_in_terminal(source: GivenSource) -> int:
+async def _show_files_in_terminal(source: GivenSource, recording: Path) -> int:
     """Show the terminal view. If that is impossible, print the incidents."""
     from helios_desktop.cli.commands import incidents  # noqa: PLC0415 - it loads numpy, which would delay --help
 
-    opening = recording_of_logs(source.logs, {}) if source.recording is None else nullcontext(source.recording)
-    async with opening as given, judged_recording(given, reanalyzes=source.reanalyzes) as path:
+    async with judged_recording(recording, reanalyzes=source.reanalyzes) as path:
         if not _has_terminal():
             return await incidents.incidents_of_recording(
                 path, incidents.IncidentsOptions(), out=sys.stdout, err=sys.stderr, colour=False

@@ -11,7 +11,6 @@ from typing import Final, TextIO
 from helios_desktop.cli.exit_codes import CommandResult, StopReason
 from helios_desktop.cli.live_cluster import Watch
 from helios_desktop.cli.output import ProgressLine, print_message
-from helios_desktop.cli.prompt import Prompt
 from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.cli.terminal.view_state import ViewReader
@@ -45,8 +44,6 @@ class _Session:
     """The view and the questions of SSH take turns at the terminal."""
 
     def __init__(self, monitor: Monitor, choices: Choices, err: TextIO) -> None:
-        if isinstance(monitor.config.ask, Prompt):
-            monitor.config.ask.borrow_terminal = self._lend_terminal
         self._monitor = monitor
         self._choices = choices
         self._err = err

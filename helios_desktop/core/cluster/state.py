@@ -337,7 +337,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     def is_refused(self) -> bool:
         """Whether nothing listens at the address of this member's own server."""
         # A connection with `?node=` has the node's name. If that is refused, it is the gateway of all nodes.
-        # A host that is reached with SSH often has the name of its member, too.
+        # In recordings made over SSH, a host often has the name of its member, too.
         is_own_server = self.capabilities.is_own_process or self.name != self.node
         return is_own_server and self.connection.phase is Phase.BACKOFF and self.connection.cause is Cause.REFUSED
 

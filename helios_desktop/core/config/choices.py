@@ -1,6 +1,5 @@
 """What the Connect dialog can connect to: the fields of each choice, and how it reads addresses."""
 
-import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -18,7 +17,6 @@ from helios_desktop.core.sources.net.address import Address, AddressError
 FILES: Final = ("ca_file", "cert_file", "key_file")
 LOGIN: Final = ("username", "password")
 VERIFICATION: Final = ("server_name", "skips_verify")
-_SSH_COMMAND: Final = re.compile(r"\A\s*ssh +")
 
 
 @dataclass(frozen=True)
@@ -36,7 +34,6 @@ class ConnectChoice:
         more_rows: The names of the rows for advanced settings.
         has: Returns whether an address is of this kind.
         qualify: Returns an address with the scheme that makes it one of this kind.
-        is_ssh: Its addresses are machines to log in to.
     """
 
     title: str
@@ -49,7 +46,6 @@ class ConnectChoice:
     more_rows: tuple[str, ...]
     has: Callable[[Address], bool]
     qualify: Callable[[str], str]
-    is_ssh: bool = False
 
     def read(self, text: str) -> tuple[str, ...]:
         """Split a text into addresses, with this kind's scheme added if needed.
@@ -97,27 +93,20 @@ def choice_of(addresses: Sequence[Address]) -> ConnectChoice:
     return next((choice for choice in reversed(CHOICES) if any(map(choice.has, addresses))), GATEWAY)
 
 
-def ssh_choice(otherwise: ConnectChoice) -> ConnectChoice:
-    """Return the Connect dialog's option for connecting over SSH; `otherwise` if `CHOICES` has no such option."""
-    return next((choice for choice in CHOICES if choice.is_ssh), otherwise)
-
-
 def guess_choice(text: str, chosen: ConnectChoice) -> ConnectChoice:
     """Return the choice that the first address in `text` implies; the user's `chosen` if it is ambiguous or invalid."""
     first = next(iter(_parts(text)), "")
-    if _SSH_COMMAND.match(text) or ("@" in first and "://" not in first):
-        return ssh_choice(chosen)
     try:
         found = choice_of([parse_address(first)])
     except AddressError:
         return chosen
     if found is not GATEWAY or text.lstrip().lower().startswith(("ws://", "wss://", "helios://")):
         return found
-    return GATEWAY if chosen.is_ssh and "://" in first else chosen
+    return chosen
 
 
 def _parts(text: str) -> tuple[str, ...]:
-    """Split a text into addresses. It can also be a link, or be copied with the `ssh` before it."""
+    """Split a text into addresses. It can also be a link."""
     with suppress(LinkError):
         return (address_in(text),)
-    return split_addresses(_SSH_COMMAND.sub("", text))
+    return split_addresses(text)

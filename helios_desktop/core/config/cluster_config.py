@@ -57,8 +57,6 @@ class ClusterConfig:
         begins_history: If this saved cluster has no history yet, it does not take over that of its addresses.
         former_addresses: The addresses before a change of the open cluster, by which its history is found.
         metrics_port: Where the members have their metrics, 0 to try the usual ports.
-        jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
-        ask: Asks the user for what SSH needs; None if there is no user.
         past: Observations from the demo, which a monitor applies before it connects; or None.
         remarks: Sentences for the user about how a recording was made.
         is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
@@ -87,8 +85,6 @@ class ClusterConfig:
     begins_history: bool = field(default=False, compare=False)
     former_addresses: tuple[Address, ...] = field(default=(), compare=False)
     metrics_port: int = 0
-    jump_hosts: tuple[Address, ...] = ()
-    ask: Ask | None = field(default=None, compare=False)
     past: EarlierObservations | None = field(default=None, compare=False)
     remarks: tuple[str, ...] = field(default=(), compare=False)
     is_unattended: bool = False
@@ -118,9 +114,6 @@ class ClusterConfig:
             self.opaque_token_life_s,
             self.login_path,
             self.metrics_port,
-            self.ask,
-            self.addresses,
-            self.jump_hosts,
         )
 
     @property
@@ -210,5 +203,5 @@ class DemoAccess(Protocol):
 async def ask_for_password(saved_cluster: SavedCluster, ask: Ask) -> Credentials | None:
     """Ask for the password of a saved cluster's user, and return the login; None if the user declines."""
     name = saved_cluster.name or ", ".join(saved_cluster.addresses)
-    password = await ask(Question(name, f"Password for {saved_cluster.username}:", is_secret=True))
+    password = await ask(Question(name, f"Password for {saved_cluster.username}:"))
     return None if password is None else Credentials(saved_cluster.username, password)

@@ -39,7 +39,6 @@ _OPTIONS: Final = (
         default=0,
         help="Port of etcd's metrics (default: the client port, and those of the known distributions).",
     ),
-    click.option("--jump-host", metavar="HOST", default="", help="Reach ssh:// through this host, as with ssh -J."),
     click.option(
         "--allow-plain-text",
         "allows_plain_text",

@@ -21,7 +21,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name, split_addresses
-from helios_desktop.core.sources.net.address import MAX_PORT, Address, AddressError, parse_jump_hosts, short_name
+from helios_desktop.core.sources.net.address import MAX_PORT, Address, AddressError, short_name
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import explain
@@ -55,7 +55,6 @@ class SourceOptions:
         allows_plain_text: Allow sending secrets unencrypted to another machine.
         insecure_skip_tls_verify: Accept any server certificate.
         metrics_port: The port of etcd's metrics.
-        jump_host: The value for `ssh -J`.
     """
 
     is_demo: bool = False
@@ -70,7 +69,6 @@ class SourceOptions:
     allows_plain_text: bool = False
     insecure_skip_tls_verify: bool = False
     metrics_port: int = 0
-    jump_host: str = ""
 
     @property
     def is_given(self) -> bool:
@@ -114,7 +112,7 @@ async def resolve_cluster(
         saved_clusters: Where `source.name` is looked up first.
         secrets: The passwords and tokens of the saved clusters.
         environment: The environment variables, such as HELIOS_PASSWORD and HELIOS_TOKEN.
-        prompt: Asks for the password, and later the questions of SSH; None if there is no user.
+        prompt: Asks for the password; None if there is no user.
         is_unattended: Only log a certificate or secret file that cannot be used yet, since it is read again later.
 
     Raises:
@@ -133,7 +131,6 @@ async def resolve_cluster(
     if source.allows_plain_text and saved_cluster is None and not tls.is_requested:
         addresses = tuple(map(_without_assumed_tls, addresses, split_addresses(source.name)))
     _check_tls_options(source, addresses)
-    jump_hosts = _jump_hosts(source, saved, addresses)
     if not 0 <= source.metrics_port <= MAX_PORT:
         raise InvalidOptionError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
 
@@ -168,8 +165,6 @@ async def resolve_cluster(
         tls=tls,
         allows_plain_text=allows_plain_text,
         metrics_port=source.metrics_port or saved.metrics_port,
-        jump_hosts=jump_hosts,
-        ask=prompt,
         is_unattended=is_unattended,
         read_credentials=partial(_read_again, source, find_credentials) if can_secrets_change else None,
     )
@@ -235,7 +230,7 @@ def saved_names_text(saved_clusters: SavedClusters) -> str:
 
 def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: SavedClusters) -> tuple[Address, ...]:
     if saved_cluster is None and not looks_like_address(name):
-        hint = f"For a host, add a scheme: http://{name}:8080 or ssh://{name}."
+        hint = f"For a host, add a scheme: http://{name}:8080."
         raise InvalidSourceError(f"No saved cluster named “{name}”. {saved_names_text(saved_clusters)} {hint}")
     try:
         return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))
@@ -247,16 +242,6 @@ def _without_assumed_tls(address: Address, text: str) -> Address:
     """Return a gateway's address with http, unless its text has a scheme or its port is that of https."""
     is_assumed = address.is_helios and "://" not in text and address.port != _HTTPS_PORT
     return replace(address, scheme="http") if is_assumed else address
-
-
-def _jump_hosts(source: SourceOptions, saved: SavedCluster, addresses: Sequence[Address]) -> tuple[Address, ...]:
-    if source.jump_host and not any(address.is_ssh for address in addresses):
-        raise InvalidOptionError("A jump host has no effect without SSH: use ssh://HOST, or leave it out.")
-    try:
-        return parse_jump_hosts(source.jump_host or saved.jump_host)
-    except AddressError as error:
-        error_type = InvalidOptionError if source.jump_host else InvalidSourceError
-        raise error_type(str(error)) from None
 
 
 def _server_name(source: SourceOptions, saved: SavedCluster) -> str:
@@ -301,9 +286,7 @@ async def _with_local_access(
     has_address = kind is None
     if has_address:
         with suppress(AddressError):
-            address = parse_addresses(source.name)[0]
-            if not address.is_ssh:
-                kind = LIVE_SOURCES[address.source]
+            kind = LIVE_SOURCES[parse_addresses(source.name)[0].source]
     if not isinstance(kind, MemberSource):
         return source, environment
 
@@ -379,7 +362,7 @@ async def _ask_password(username: str, address: str, prompt: Ask | None) -> Cred
             f"No password for {username}, and no terminal to ask for it: "
             f"set {_PASSWORD_VARIABLE}, or use --password-file."
         )
-    password = await prompt(Question(address, f"Password for {username} at {address}:", is_secret=True))
+    password = await prompt(Question(address, f"Password for {username} at {address}:"))
     if password is None:
         raise InvalidSourceError("No password entered, so nothing was sent.")
     return Credentials(username, password)

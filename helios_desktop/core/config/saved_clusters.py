@@ -45,6 +45,8 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"
+_OBSOLETE_KEYS: Final = frozenset({"group", "jump_host"})
+"""Keys of removed features. They stay in the file and are ignored."""
 _ERROR_PATH: Final = re.compile(r" - at `\$\.?(?P<key>\w*)[^`]*`\Z")
 _UNKNOWN_FIELD: Final = re.compile(r"Object contains unknown field `(?P<key>.*)`\Z", re.DOTALL)
 
@@ -70,7 +72,6 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     tls_server_name: str = ""
     insecure_skip_tls_verify: bool = False
     metrics_port: Port = 0
-    jump_host: str = ""
     allows_plain_text: bool = False
     topics: frozenset[Topic] = ALL_TOPICS
     opaque_token_life_s: TokenLife = OPAQUE_TOKEN_LIFE_S
@@ -93,7 +94,6 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
         tls_server_name: The name in the servers' certificates; "" for the host of each address.
         insecure_skip_tls_verify: Whether any certificate is accepted.
         metrics_port: The port of etcd's metrics; 0 to try the usual ports.
-        jump_host: The value for `ssh -J`; "" to use ssh's configuration.
         allows_plain_text: Whether secrets can be sent over http to another machine.
         topics: What to subscribe to.
         opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
@@ -280,8 +280,7 @@ def read_saved_clusters(text: str, path: Path) -> tuple[SavedCluster, ...]:
 
 def _read_saved_cluster(saved_id: str, table: object, text: str, path: Path) -> SavedCluster:
     if isinstance(table, dict):
-        # Clusters once had groups. The key stays in the file, and is ignored.
-        table = {key: value for key, value in table.items() if key != "group"}
+        table = {key: value for key, value in table.items() if key not in _OBSOLETE_KEYS}
     try:
         entry = msgspec.convert(table, _ClusterEntry)
     except msgspec.ValidationError as error:

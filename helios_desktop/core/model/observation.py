@@ -124,33 +124,29 @@ class Cause(StrEnum):
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
     TOO_MUCH_DATA = "too_much_data"  # the server exceeded what it can add to the journal per minute
-    SSH_UNREACHABLE = "ssh_unreachable"  # SSH could not connect, or lost its connection
-    SSH_DENIED = "ssh_denied"  # the machine has refused the login
-    SSH_HOST_KEY = "ssh_host_key"  # the machine's key has changed, or is unknown
-    SSH_CANCELLED = "ssh_cancelled"  # the user has declined a question
-    SSH_UNUSABLE = "ssh_unusable"  # a program is missing at either end, or its configuration prevents this use
-    SUDO = "sudo"  # sudo has refused
-    NO_ETCD = "no_etcd"  # the login works, but the machine has no sign of etcd
+    UNSUPPORTED = "unsupported"  # this installation cannot connect to such an address
     SLOW_LINK = "slow_link"  # data arrives, but so slowly that messages are late
     SLEPT = "slept"  # this machine was asleep, or the program was frozen
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 
+    # Only in recordings made over SSH, by 0.8.0 and earlier
+    SSH_UNREACHABLE = "ssh_unreachable"
+    SSH_DENIED = "ssh_denied"
+    SSH_HOST_KEY = "ssh_host_key"
+    SSH_CANCELLED = "ssh_cancelled"
+    SSH_UNUSABLE = "ssh_unusable"
+    SUDO = "sudo"
+    NO_ETCD = "no_etcd"
+
 
 class Diagnosis(StrEnum):
     """What exactly is wrong, if more is known than the `Cause`. It is set where the error arrives.
-
-    The `NODE_` values are about a node that is reached over SSH, and its own programs and certificate files.
 
     Attributes:
         REPLACED: The address has worked before, and now something other than the server responds there.
         WEB_PAGE: A web page arrived in place of the API's response.
         UNKNOWN_ISSUER: The CA of the server's certificate is not among the trusted ones.
         CLIENT_CERTIFICATE_FOR_SERVERS: The certificate does not allow client authentication.
-        NODE_CERTIFICATE_UNUSABLE: The node's client certificate cannot be loaded, or was rejected.
-        NODE_DISTRUSTS_SERVER: The server's certificate cannot be verified with the node's CA.
-        SSH_OF_WINDOWS: This machine runs Windows, whose ssh cannot share a connection.
-        SSH_UNKNOWN_HOST: The host name cannot be resolved. This is not about the host key.
-        SSH_SESSION_LIMIT: sshd refused another session.
         REVISION_COMPACTED: The server no longer has the requested revision.
     """
 
@@ -184,27 +180,15 @@ class Diagnosis(StrEnum):
     CLIENT_CERTIFICATE_NOT_YET_VALID = auto()
     CLIENT_CERTIFICATE_FOR_SERVERS = auto()
     CLIENT_CERTIFICATE_REJECTED = auto()
-    # TLS that ends on a node, with the node's own files
-    NODE_WITHOUT_CERTIFICATES = auto()
-    NODE_CERTIFICATE_EXPIRED = auto()
-    NODE_CERTIFICATE_UNUSABLE = auto()
-    NODE_DISTRUSTS_SERVER = auto()
-    NODE_PORT_WITHOUT_TLS = auto()
-    NODE_WITHOUT_BASH = auto()
-    NODE_WITHOUT_OPENSSL = auto()
-    SSH_NOT_INSTALLED = auto()
-    SSH_OF_WINDOWS = auto()
-    SSH_UNKNOWN_HOST = auto()
-    SSH_HOST_KEY_CHANGED = auto()
-    SSH_NEEDS_ANSWER = auto()  # and there is no user to ask
-    SSH_SESSION_LIMIT = auto()
-    SSH_CLOSED_EARLY = auto()  # before the server's greeting
-    SSH_NO_FORWARDING = auto()  # on a jump host
-    SUDO_NEEDS_PASSWORD = auto()  # and there is no user to ask
-    SUDO_WRONG_PASSWORD = auto()
-    SUDO_NEEDS_TERMINAL = auto()
     PLUGIN_BLOCKS_SOCKET = auto()  # `http_access` of the Go gateway (wire.md §2)
     REVISION_COMPACTED = auto()
+    SSH_REMOVED = auto()
+    ETCD_EXTRA_MISSING = auto()
+
+    @classmethod
+    def _missing_(cls, value: object) -> "Diagnosis | None":
+        """Ignore the SSH diagnoses that 0.8.0 and earlier recorded. The cause and detail still describe the failure."""
+        return cls.NONE if str(value).startswith(("ssh_", "sudo_", "node_")) else None
 
 
 class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -212,17 +196,11 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         options: The tool's options, by their names without dashes. Files are only named.
-        host: The machine from which the monitor reaches the server, as ssh knows it; "" for this machine.
-        needs_sudo: Whether the tool must be run with sudo.
-        ssh_settings: What ssh needs beyond its configuration of `host`.
-        is_own_host: Whether the server runs on `host`.
+        host: The SSH host on which `options` apply, in recordings from 0.8.0 and earlier; otherwise "".
     """
 
     options: Mapping[str, str] = MappingProxyType({})
     host: str = ""
-    needs_sudo: bool = False
-    ssh_settings: Mapping[str, str] = MappingProxyType({})
-    is_own_host: bool = False
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):

@@ -480,7 +480,6 @@ class MemberReport(Struct, frozen=True, gc=False):
         metrics: The latest value of each custom metric.
         certificate: The TLS certificate of the server.
         data_hashes: The hashes from the last data comparisons, oldest first.
-        lacks_ssh_session: sshd has refused the session for the metrics, and no metrics have arrived since.
     """
 
     node: str | None = None
@@ -513,7 +512,6 @@ class MemberReport(Struct, frozen=True, gc=False):
     """The `Metric.mean` of each histogram or summary by name, from the last message with a mean; None before that."""
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
-    lacks_ssh_session: bool = False
 
     def has_role(self, role: Role) -> bool:
         """Return whether `role` is the last role that was reported, and the member was not stopped since."""

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Callable, Collection
-from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext
+from contextlib import aclosing
 from typing import Final
 
 from helios_desktop.core.cluster.state import ClusterState
@@ -15,38 +15,17 @@ from helios_desktop.core.monitor.first_connection import OUTAGE_CAUSES
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER
 from helios_desktop.core.sources.net.retry import needs_user
-from helios_desktop.core.sources.registry import member_source
 from helios_system.tasks import in_background
 from helios_system.timeouts import wait_at_most
 
 MEMBERS_WITHIN_S: Final = 10.0
-"""Members are found after the second status, and over SSH each of them needs a login."""
-_HANDOVER_S: Final = 15.0
-REFUSED_LOGINS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Cause.SUDO})
-"""Repeating these can lock an account."""
+"""Members are found after the second status."""
 POLLED_INSTEAD: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
 """A step fails with these, but the gateway can be watched over REST."""
 _STATUS_STEPS: Final = frozenset({CheckStep.STATUS, CheckStep.MEMBER_STATUS})
 _PASSWORD_STEPS: Final = frozenset({CheckStep.LOGIN, CheckStep.MEMBER_STATUS})
 _DOWN: Final = OUTAGE_CAUSES | {Cause.STATUS_TIMED_OUT}
-
-
-def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
-    """Return a context that keeps a cluster's SSH logins, so that its tests and its monitor prompt only once."""
-    source = member_source() if any(address.is_ssh for address in config.addresses) else None
-    return nullcontext() if source is None else source.keep_logins(config.endpoint(config.address))
-
-
-async def release_logins_later(logins: AsyncExitStack) -> None:
-    """Keep SSH logins open for another 15 s, so that a new monitor can reuse them. Run it as a background task.
-
-    Args:
-        logins: A stack that has entered `keep_logins`. It is closed after the wait, or if the wait is cancelled.
-    """
-    async with logins:
-        await asyncio.sleep(_HANDOVER_S)
 
 
 class ClusterCheck:
@@ -89,7 +68,9 @@ class ClusterCheck:
             failed_steps = [result for result in results if result.outcome is Outcome.FAILED]
             if failed_steps and address not in working:
                 failures.append((address, failed_steps[0]))
-        return dict(sorted(failures, key=lambda item: (item[1].cause not in REFUSED_LOGINS, self._is_down(*item))))
+        return dict(
+            sorted(failures, key=lambda item: (item[1].cause is not Cause.BAD_CREDENTIALS, self._is_down(*item)))
+        )
 
     @property
     def is_ready(self) -> bool:
@@ -125,7 +106,7 @@ class ClusterCheck:
                 if not is_proven:
                     await has_tried.wait()
                     results = self.results[address]
-                    if any(result.cause in REFUSED_LOGINS for result in self.failures.values()):
+                    if any(result.cause is Cause.BAD_CREDENTIALS for result in self.failures.values()):
                         break
                     is_proven = any(
                         result.step in _PASSWORD_STEPS and result.outcome is not Outcome.FAILED for result in results
@@ -134,8 +115,7 @@ class ClusterCheck:
             await self._watch_members()
 
     def _is_down(self, address: Address, failure: CheckResult) -> bool:
-        may_be_typo = address in self._new_addresses or failure.diagnosis is Diagnosis.SSH_UNKNOWN_HOST
-        return failure.cause in _DOWN and not may_be_typo
+        return failure.cause in _DOWN and address not in self._new_addresses
 
     async def _check(self, address: Address, has_tried_login: asyncio.Event) -> None:
         async with aclosing(check(self.config, address, now_ns=self._now_ns, watch_s=0)) as results:
@@ -187,5 +167,5 @@ def _shows_status(result: CheckResult) -> bool:
 
 def _may_recover(failure: CheckResult) -> bool:
     if failure.cause is Cause.TLS:
-        return failure.diagnosis in EXPIRED_IN_CLUSTER
+        return failure.diagnosis is Diagnosis.SERVER_CERTIFICATE_EXPIRED  # the cluster's fault, not a setting
     return not needs_user(failure.cause, has_worked=False)

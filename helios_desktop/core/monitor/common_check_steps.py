@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Observation, Phase, tick
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.series_limits import EXPIRES_DAYS
@@ -38,7 +38,7 @@ from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVIC
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejection
 from helios_desktop.core.sources.net.x509 import X509
 from helios_desktop.core.sources.registry import LIVE_SOURCES
-from helios_desktop.core.sources.source import GatewaySession, MemberSource, SessionOptions, SourceSession
+from helios_desktop.core.sources.source import GatewaySession, SessionOptions, SourceSession
 from helios_protocol.messages import Malformed, ServerError, Status
 from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
@@ -90,19 +90,18 @@ async def prepare_steps(
             CheckStep.MEMBERS: member.try_members,
             CheckStep.METRICS: member.try_metrics,
         }
-
-        source = LIVE_SOURCES[endpoint.address.source]
-        if endpoint.address.is_ssh and isinstance(source, MemberSource):
-            steps.update(await at_end.enter_async_context(source.ssh_check_steps(endpoint)))
         yield steps
 
 
 async def try_address(address: Address) -> StepConclusion:
-    """Check that the host resolves and accepts a connection, which is closed again.
+    """Check that the address is supported, and that its host accepts a connection, which is closed again.
 
     Returns:
         A failed verdict on a network error, or after `CONNECT_TIMEOUT_S`. The step is skipped if there is a proxy.
     """
+    if failure := LIVE_SOURCES[address.source].why_unsupported(address):
+        return _failed(failure, address)
+
     try:
         if (proxy := proxy_of(address)) is not None:
             return skipped(
@@ -450,18 +449,11 @@ class MemberChecks:
         if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")
 
-        diagnosis = Diagnosis.NONE
-        if session.observer.report.lacks_ssh_session:
-            where = "over SSH"
-            diagnosis = Diagnosis.SSH_SESSION_LIMIT
-        elif session.endpoint.metrics_port:
-            where = f"on port {session.endpoint.metrics_port}"
-        else:
-            where = "on the usual ports"
+        port = session.endpoint.metrics_port
+        where = f"on port {port}" if port else "on the usual ports"
         return note(
             f"No metrics {where}, so the disk, the database's quota and the links between members are unknown.",
-            adviser_of([session.observer]).missing_metrics(session.observer),
-            diagnosis=diagnosis,
+            adviser_of([session.observer]).missing_metrics(),
         )
 
 

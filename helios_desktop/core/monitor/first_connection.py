@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import missing_status_c
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import CONNECTED, FAILED, RECEIVING, Cause, ClockChange, Diagnosis, Phase
-from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER, FailureMessage, explain
+from helios_desktop.core.sources.net.failures import FailureMessage, explain
 from helios_desktop.core.system.terminal import printable
 from helios_protocol.messages import Malformed, ServerError
 from helios_protocol.timestamps import NS
@@ -27,12 +27,11 @@ OUTAGE_CAUSES: Final = frozenset(
         Cause.SERVER_ERROR,
         Cause.SERVER_CLOSED,
         Cause.SILENT,
-        Cause.SSH_UNREACHABLE,
     }
 )
 """A cluster can recover from these, while the user changes nothing here."""
 _WRONG_ADDRESS_CAUSES: Final = frozenset(
-    {Cause.UNKNOWN_HOST, Cause.NO_ETCD, Cause.NOT_FOUND, Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.PROXY}
+    {Cause.UNKNOWN_HOST, Cause.NOT_FOUND, Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.PROXY}
 )
 """A mistyped address fails like this, and so does a right one during a deployment."""
 
@@ -184,12 +183,12 @@ class FirstConnection:
             self._is_known or observer.capabilities.is_own_process
         ):
             return False
-        if (
-            observer.connection.cause in _WRONG_ADDRESS_CAUSES
-            or observer.connection.diagnosis is Diagnosis.SSH_UNKNOWN_HOST
-        ):
+        if observer.connection.cause in _WRONG_ADDRESS_CAUSES:
             return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it
-        return observer.connection.cause in OUTAGE_CAUSES or observer.connection.diagnosis in EXPIRED_IN_CLUSTER
+        return (
+            observer.connection.cause in OUTAGE_CAUSES
+            or observer.connection.diagnosis is Diagnosis.SERVER_CERTIFICATE_EXPIRED
+        )
 
     def _missing_status(self, name: str) -> ConnectionFailure:
         if name not in self._connected_ns:

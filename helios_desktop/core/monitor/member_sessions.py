@@ -40,6 +40,7 @@ from helios_desktop.core.sources.net.retry import Retries
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
+from helios_desktop.core.sources.unsupported import UnsupportedSession
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name, keep_running, run_until_first_end
 
@@ -308,6 +309,8 @@ class MemberSessions:
             relay_protocols=OFFERED_PROTOCOLS if can_be_relayed else (),
             on_relayed=self._on_relayed,
         )
+        if failure := source.why_unsupported(address):
+            return UnsupportedSession(source.name, failure, options)
         return source.open_session(config.endpoint(address), options)
 
     def stop(self, name: str) -> None:

@@ -27,9 +27,6 @@ class CheckStep(StrEnum):
     CLOCK = "clock"
     KINDS = "kinds"
     CLIENT_CERTIFICATE = "client_certificate"
-    SSH_LOGIN = "ssh_login"
-    SUDO = "sudo"
-    LAYOUT = "layout"
     MEMBER_STATUS = "member_status"
     MEMBERS = "members"
     METRICS = "metrics"
@@ -45,9 +42,6 @@ _NAMES: Final = {
     CheckStep.CLOCK: "Clock",
     CheckStep.KINDS: "Message types",
     CheckStep.CLIENT_CERTIFICATE: "Client certificate",
-    CheckStep.SSH_LOGIN: "SSH login",
-    CheckStep.SUDO: "sudo",
-    CheckStep.LAYOUT: "Layout",
     CheckStep.MEMBER_STATUS: "Status",
     CheckStep.MEMBERS: "Members",
     CheckStep.METRICS: "Metrics",
@@ -127,18 +121,15 @@ def skipped(text: str) -> StepConclusion:
     return StepConclusion(Outcome.SKIPPED, text)
 
 
-def note(
-    text: str, advice: str = "", cause: Cause = Cause.NONE, diagnosis: Diagnosis = Diagnosis.NONE
-) -> StepConclusion:
+def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> StepConclusion:
     """Return the verdict of a step that ends with a warning. Later steps still run.
 
     Args:
         text: What was found, as a whole sentence.
         advice: The next step for the user, "" for none.
         cause: The connection problem behind the warning, if any.
-        diagnosis: A refinement of `cause`, if any.
     """
-    return StepConclusion(Outcome.NOTE, text, advice, cause, diagnosis=diagnosis)
+    return StepConclusion(Outcome.NOTE, text, advice, cause)
 
 
 def failed(failure: Failure, server: str = SERVER) -> StepConclusion:

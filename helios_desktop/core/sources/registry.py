@@ -32,7 +32,7 @@ def add_source(source: Source) -> None:
 
 
 def member_source() -> MemberSource | None:
-    """Return the source that `--endpoints` and SSH are for; None if no plugin has one."""
+    """Return the source that `--endpoints` is for; None if no plugin has one."""
     return next((source for source in SOURCES.values() if isinstance(source, MemberSource)), None)
 
 

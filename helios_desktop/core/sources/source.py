@@ -18,10 +18,11 @@ from pathlib import Path
 from typing import Any, Final, Protocol, runtime_checkable
 
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.sources.check_results import CheckStep, StepConclusion, Steps
+from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.proxies import FindProxy
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.reader import Reader
@@ -100,10 +101,7 @@ class SourceSession(Protocol):
         """Connect now, even during a backoff or after a rejection, such as a refused login."""
 
     def skip_backoff(self) -> None:
-        """Retry now instead of waiting for the backoff. Unlike `reconnect_now`, never repeat a refused login.
-
-        A login that the user has cancelled is not repeated either.
-        """
+        """Retry now instead of waiting for the backoff. Unlike `reconnect_now`, never repeat a refused login."""
 
     def disconnect(self) -> None:
         """Disconnect, and stay offline until `reconnect_now`."""
@@ -249,6 +247,7 @@ class LiveSource(Source):
 
     Attributes:
         open_session: Prepares a session; its `run` connects.
+        why_unsupported: Returns why this installation cannot connect to an address; None if it can.
         check_plan: Returns the steps of the connection check for an address, in order.
         accepts_tokens: Whether a token can take the place of a username and a password.
         max_bytes_per_minute: What one server can add to the journal.
@@ -265,6 +264,7 @@ class LiveSource(Source):
     check_plan: Callable[[Address], Sequence[CheckStep]]
     accepts_tokens: bool
     max_bytes_per_minute: int
+    why_unsupported: Callable[[Address], Failure | None] = lambda _address: None
     default_port: int = 0
     api_paths: tuple[str, ...] = ()
     schemes: tuple[str, ...] = ()
@@ -293,15 +293,9 @@ class MemberSource(LiveSource):
 
     Attributes:
         open_session: Prepares a session that can also hash the member's data.
-        ssh_check_steps: Yields the steps of the connection check that lead to a member with an `ssh://` address.
-        keep_logins: Keeps the SSH logins of a cluster while its context is open, so that the user is asked only once.
-        check_ssh: The step of `doctor` for the SSH client of this machine. It blocks.
         local_access: Finds connection settings. It takes the environment variables, and whether to search the files of
             this machine, too.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]
-    ssh_check_steps: Callable[[Endpoint], AbstractAsyncContextManager[Steps]]
-    keep_logins: Callable[[Endpoint], AbstractAsyncContextManager[None]]
-    check_ssh: Callable[[], StepConclusion]
     local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]]

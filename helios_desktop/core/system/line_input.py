@@ -1,4 +1,4 @@
-"""Reads one line from the terminal."""
+"""Read a password from the terminal."""
 
 import asyncio
 import os
@@ -17,33 +17,27 @@ _CHARACTERS: Final = 6
 if sys.platform == "win32":
     import getpass
 
-    async def read_line(descriptor: int, out: TextIO, text: str, *, is_secret: bool) -> str:
+    async def read_password(_descriptor: int, out: TextIO, text: str) -> str:
         """Write the text, and return the next line. The loop cannot wait for a console, so this blocks it."""
-        if is_secret:
-            return getpass.getpass(text, out)
-        out.write(text)
-        out.flush()
-        return os.read(descriptor, _MAX_LINE_BYTES).decode(errors="replace").rstrip("\r\n")
+        return getpass.getpass(text, out)
 else:
     import termios
 
-    async def read_line(descriptor: int, out: TextIO, text: str, *, is_secret: bool) -> str:
-        """Show a prompt, and read one line from the terminal. Input from before the prompt is discarded.
+    async def read_password(descriptor: int, out: TextIO, text: str) -> str:
+        """Show a prompt, and read one line without echo. Input from before the prompt is discarded.
 
         Args:
             descriptor: The file descriptor of the terminal.
             out: The stream for the prompt.
             text: The prompt.
-            is_secret: Whether to hide what the user types.
 
         Returns:
             The line without its end; "" at the end of the input, or if the terminal was closed.
         """
         loop = asyncio.get_running_loop()
         is_readable = asyncio.Event()
-        line = b""
         try:
-            with _line_input(descriptor, echoes=not is_secret):
+            with _line_input(descriptor):
                 out.write(text)
                 out.flush()
 
@@ -56,16 +50,15 @@ else:
         except (OSError, termios.error):
             return ""  # the terminal was closed
         finally:
-            if is_secret or not line.endswith(b"\n"):
-                with suppress(OSError):
-                    out.write("\n")
-                    out.flush()
+            with suppress(OSError):
+                out.write("\n")
+                out.flush()
 
         return os.fsdecode(line[:-1]) if line.endswith(b"\n") else ""
 
     @contextmanager
-    def _line_input(descriptor: int, *, echoes: bool) -> Iterator[None]:
-        """Let the terminal collect one line.
+    def _line_input(descriptor: int) -> Iterator[None]:
+        """Let the terminal collect one line without echo.
 
         What was typed before is discarded, since it is no answer. So is the rest at the end, or the shell would get a
         part of a password.
@@ -73,11 +66,10 @@ else:
         before = termios.tcgetattr(descriptor)
         modes = termios.tcgetattr(descriptor)
         modes[_INPUT_MODES] |= termios.ICRNL
-        modes[_LOCAL_MODES] |= termios.ICANON | termios.ECHO
-        if not echoes:
-            modes[_LOCAL_MODES] &= ~(termios.ECHO | termios.ECHONL)
-            # After Ctrl-Z and `fg`, the terminal would show the secret.
-            modes[_CHARACTERS][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
+        modes[_LOCAL_MODES] |= termios.ICANON
+        modes[_LOCAL_MODES] &= ~(termios.ECHO | termios.ECHONL)
+        # After Ctrl-Z and `fg`, the terminal would show the secret.
+        modes[_CHARACTERS][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
         _discard_input_and_set(descriptor, modes)
         try:
             yield

@@ -26,7 +26,7 @@ def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:
 
 
 def restore_library_path(environment: MutableMapping[str, str]) -> None:
-    """Undo what PyInstaller has changed, so that `ssh` and other child processes load the system's libraries.
+    """Undo what PyInstaller has changed, so that child processes load the system's libraries.
 
     This process is not affected: the dynamic linker has read the variable at the start.
 
@@ -81,18 +81,6 @@ def send_datagram(path: str, message: bytes, timeout_s: float) -> None:
         with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
             connection.settimeout(timeout_s)
             connection.sendto(message, path)
-
-
-def end_process_group(group: int, *, kills: bool) -> None:
-    """Signal the processes of a group to end, if any are left. Does nothing on Windows, which has no such groups.
-
-    Args:
-        group: The id of the process group.
-        kills: True sends SIGKILL, False sends SIGTERM.
-    """
-    if sys.platform != "win32":
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(group, signal.SIGKILL if kills else signal.SIGTERM)
 
 
 # Windows has neither SIGHUP nor SIGQUIT.

@@ -1,1 +1,1 @@
-"""What etcd adds to the advice of all rules: etcdctl, its instructions, and the logins that SSH has proved."""
+"""etcd-specific advice: etcdctl commands and links to the etcd documentation."""

@@ -6,11 +6,10 @@ from typing import Final
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.rules.adviser import Adviser
 from helios_desktop.core.cluster.rules.rule import Procedure, Step
-from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.etcd.advice.commands import build_command
-from helios_desktop.etcd.failures import MORE_SESSIONS
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.process.open_files import limit_text
 from helios_desktop.etcd.rules.storage.space import forecast_text
@@ -30,7 +29,7 @@ class EtcdAdviser(Adviser):
     """Supplies etcd's commands and documentation links for advice."""
 
     def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
-        """Add etcdctl, the log of the distribution, and the logins that have worked."""
+        """Add etcdctl and the distribution's log command."""
         return [
             step._replace(command=build_command(step.command, state, nodes, period), link=self.url(step.link))
             for step in steps
@@ -61,7 +60,7 @@ class EtcdAdviser(Adviser):
         ]
         if unmeasured:
             sentences.append(f"No metrics from {members_text(unmeasured)}. {text}")
-            sentences += dict.fromkeys(self.missing_metrics(evidence.valid_observers[node]) for node in unmeasured)
+            sentences.append(self.missing_metrics())
 
         unobserved = [
             node
@@ -70,16 +69,12 @@ class EtcdAdviser(Adviser):
         ]
         if unobserved:
             names = members_text(unobserved)
-            step = "Add" if any(map(_uses_ssh, evidence.valid_observers.values())) else "Connect with ssh://, or add"
-            sentences.append(f"This machine has no connection to {names}. {step} an address for each.")
+            sentences.append(f"This machine has no connection to {names}. Add an address for each.")
         return " ".join(sentences)
 
-    def missing_metrics(self, observer: ObserverState) -> str:
-        """Name the limit of sshd, or else the option for a metrics port."""
-        if observer.report.lacks_ssh_session:
-            return f"The node's sshd refused another session. {MORE_SESSIONS}"
-        step = "Start" if _uses_ssh(observer) else "Connect with ssh://, or start"
-        return f"{step} etcd with --listen-metrics-urls and specify that port with --metrics-port."
+    def missing_metrics(self) -> str:
+        """Explain how to expose a metrics port."""
+        return "Start etcd with --listen-metrics-urls and specify that port with --metrics-port."
 
     def missing_status(self, report: MemberReport) -> str:
         """Name the limit of open files: a member that accepts no client still serves metrics on another port."""
@@ -90,7 +85,3 @@ class EtcdAdviser(Adviser):
     def forecast(self, report: MemberReport) -> str:
         """Extrapolate the growth of the database to its quota."""
         return forecast_text(report)
-
-
-def _uses_ssh(observer: ObserverState) -> bool:
-    return observer.capabilities.tool is not None and bool(observer.capabilities.tool.host)

@@ -58,7 +58,7 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
     )
     if path := _unreadable(distribution):
         problem = f"Permission denied: only root can read the certificates of {distribution.name} ({path})."
-        return replace(access, problem=f"{problem} Run this with sudo, or connect with ssh:// and this machine's name.")
+        return replace(access, problem=f"{problem} Run this with sudo.")
     return access
 
 
@@ -129,18 +129,16 @@ def _changed_s(distribution: Distribution) -> float:
 async def _handshake(port: int, tls: Tls) -> Cause:
     """Return why a TLS handshake with this port of this machine fails; `Cause.NONE` if the certificate is trusted."""
     # aiohttp takes 0.2 s to import, so it is not imported at the start.
-    from helios_desktop.etcd.live.routes.choice import open_route  # noqa: PLC0415 - see above
+    from helios_desktop.etcd.live.connector import Connector  # noqa: PLC0415 - see above
 
-    route = open_route(Endpoint(replace(_local_address(port), scheme="https"), Credentials(), tls))
+    connector = Connector(Endpoint(replace(_local_address(port), scheme="https"), Credentials(), tls))
     try:
         async with asyncio.timeout(_HANDSHAKE_TIMEOUT_S):
-            await route.read_certificate_expiry()
+            await connector.read_certificate_expiry()
     except TimeoutError:
         return Cause.TIMEOUT
     except CallError as error:
         return error.failure.cause
-    finally:
-        await route.close()
     return Cause.NONE
 
 

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final
 
 from helios_desktop.core.sources.net.failures import CallError
-from helios_desktop.etcd.live.routes.route import Route
+from helios_desktop.etcd.live.connector import Connector
 from helios_protocol.timestamps import NS
 
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
@@ -29,13 +29,13 @@ class CertificateWatch:
         """Read the certificate at the next call, since a new connection can have another certificate."""
         self._due_ns = 0
 
-    async def read_if_due(self, route: Route) -> str:
+    async def read_if_due(self, connector: Connector) -> str:
         """Return the text of the observation; "" if none is due, or the expiry is unknown."""
         now_ns = self._now_ns()
         if now_ns < self._due_ns:
             return ""
         try:
-            expires_s = await route.read_certificate_expiry()
+            expires_s = await connector.read_certificate_expiry()
         except CallError as error:
             _log.info("%s: no certificate (%s)", self._name, error)
             self._due_ns = now_ns + RETRY_CERTIFICATE_NS

@@ -46,9 +46,12 @@ def advice_programs(capabilities: Capabilities, period: str) -> dict[str, str]:
     There is no `etcdctl` without an endpoint, or if an option has an unusual value.
     """
     access = capabilities.tool or ToolAccess()
-    programs = programs_of(access.options.get("cacert", ""), period, needs_sudo=access.needs_sudo)
+    programs = programs_of(access.options.get("cacert", ""), period)
+    if access.host:
+        return programs  # recorded over SSH: on this machine, the endpoint would be another server
+
     options = {name: access.options[name] for name in _OPTIONS if name in access.options}
     if "endpoints" in options and all(map(_VALUE.fullmatch, options.values())):
         command = shlex.join(["etcdctl", *(f"--{name}={value}" for name, value in options.items())])
-        programs["etcdctl"] = f"{'sudo' if access.needs_sudo else _OWN_ENVIRONMENT} {command}"  # sudo resets it too
+        programs["etcdctl"] = f"{_OWN_ENVIRONMENT} {command}"
     return programs

@@ -17,10 +17,9 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.front import sample_members, through_front
 from helios_desktop.etcd.live.responses import Member, MemberList, StatusResponse, sender_of
-from helios_desktop.etcd.live.routes.choice import open_route
-from helios_desktop.etcd.live.routes.route import Route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_protocol.messages import MAX_MEMBERS
@@ -46,10 +45,10 @@ class MemberFinder:
         seen: The members that have responded at the address, if the address can be a front.
     """
 
-    def __init__(self, endpoint: Endpoint, route: Route, may_try: Callable[[], bool]) -> None:
+    def __init__(self, endpoint: Endpoint, connector: Connector, may_try: Callable[[], bool]) -> None:
         self._may_try = may_try
         self._endpoint = endpoint
-        self._route = route
+        self._connector = connector
         self._confirmed: dict[str, Address] = {}
         self.seen: set[str] = set()
         self._listed: Sequence[Member] = ()
@@ -60,10 +59,7 @@ class MemberFinder:
     def is_own_address(self, listed: MemberList, member_id: str) -> bool:
         """Return whether the address is known to lead to this member only."""
         member = listed.find(member_id)
-        # Over SSH, a connection ends on the member's own machine.
-        return self._route.keeps_streams or (
-            member is not None and self._endpoint.address in self._route.addresses_of(member)
-        )
+        return member is not None and self._endpoint.address in self._connector.addresses_of(member)
 
     def confirmed(self, member_id: str) -> Address | None:
         """Return the advertised address at which a member has responded; None if there is none."""
@@ -85,8 +81,6 @@ class MemberFinder:
             for member_id, address in self._confirmed.items()
             if address in candidates.get(member_id, ())
         }
-        if self._route.keeps_streams:
-            return {member_id: addresses[0] for member_id, addresses in candidates.items()}  # a try would be a login
 
         if self._endpoint.address in candidates.get(own_id, ()):
             self._confirmed[own_id] = self._endpoint.address
@@ -114,7 +108,7 @@ class MemberFinder:
 
     def _find_candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
         """Return the addresses that can lead to each member, the most likely first."""
-        advertised = {member.id: dict.fromkeys(self._route.addresses_of(member)) for member in listed.members}
+        advertised = {member.id: dict.fromkeys(self._connector.addresses_of(member)) for member in listed.members}
         users = Counter(address for addresses in advertised.values() for address in addresses)
         found = {}
         for member in listed.members:
@@ -137,8 +131,8 @@ class MemberFinder:
         # Behind a tunnel, a loopback address belongs to another program, which must not get the password.
         credentials = Credentials() if address.is_loopback else self._endpoint.credentials
         endpoint = replace(self._endpoint, address=address, credentials=credentials)
-        route = open_route(endpoint)
-        client = EtcdClient(endpoint, route)
+        connector = Connector(endpoint)
+        client = EtcdClient(endpoint, connector)
         try:
             return sender_of(await client.read(Call.STATUS, TRY_TIMEOUT_S))
         except CallError as error:
@@ -146,11 +140,10 @@ class MemberFinder:
             return ""
         finally:
             await client.close()
-            await route.close()
 
     async def _sample_front(self, listed: MemberList) -> None:
         if (listed.is_partial and len(self.seen) < MAX_MEMBERS) or not self.seen.issuperset(listed.names()):
-            client = EtcdClient(self._endpoint, self._route)
+            client = EtcdClient(self._endpoint, self._connector)
             try:
                 self.seen |= await sample_members(client)
             finally:

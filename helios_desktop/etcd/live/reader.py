@@ -33,7 +33,6 @@ from helios_desktop.etcd.live.responses import (
     METRICS,
     METRICS_PERIOD_NS,
     PACE,
-    SESSION_LIMIT,
     STATUS,
     STATUS_PERIOD_NS,
     DataHashResponse,
@@ -113,9 +112,7 @@ def read(
     elif observation.source == MEMBER_LIST:
         result = _read_member_list(memory, report, observation, others)
     elif observation.source == METRICS:
-        result = _read_metrics(memory, replace(report, lacks_ssh_session=False), observation)
-    elif observation.source == SESSION_LIMIT:
-        result = memory, replace(report, lacks_ssh_session=True)
+        result = _read_metrics(memory, report, observation)
     elif observation.source == CERTIFICATE:
         result = _read_certificate(memory, report, observation)
     elif observation.source == DATA_HASH:

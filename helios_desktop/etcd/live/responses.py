@@ -27,8 +27,6 @@ METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
 """This source is no request: a handshake shows until when the certificate is valid, in seconds since the epoch."""
-SESSION_LIMIT: Final = "SSH session limit"
-"""This source is no request: sshd has refused the session for the metrics."""
 PACE: Final = "Polling pace"
 """This source is no request: its text is a `ConnectionChange` in which only the slowdown is new."""
 STATUS_PERIOD_NS: Final = NS

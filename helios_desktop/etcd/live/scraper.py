@@ -10,17 +10,15 @@ from typing import Final, NamedTuple, cast
 import h11
 
 from helios_desktop.core.model.formatting import size_text
-from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.http import parse_date
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.metrics import Metrics, read_metrics
-from helios_desktop.etcd.live.routes.route import Route
 from helios_system.timeouts import patient_timeout
 
 METRICS_TIMEOUT_S: Final = 3.0
-KEPT_STREAM_TIMEOUT_S: Final = 600.0
-"""HTTP/1.1 cannot withdraw a request without closing the stream. So one that is kept waits for the late response."""
 MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
 """The limit applies before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
@@ -46,7 +44,7 @@ class MetricsResponse(NamedTuple):
 
 
 class _Connection(asyncio.Protocol):
-    """HTTP/1.1 on a stream of a route."""
+    """HTTP/1.1 on a stream of a connector."""
 
     # WORKAROUND(aiohttp 3.14): it has no public way to use a stream that it has not opened itself.
     # Remove this class when there is such a way.
@@ -121,15 +119,15 @@ def _inflated(body: bytes, encoding: str | None) -> bytes:
 
 
 class Scraper:
-    """Reads the metrics of one member. Create it on a running event loop, and `close` it, which leaves the route open.
+    """Reads the metrics of one member. Create it on a running event loop, and `close` it.
 
     Attributes:
         port: Where the metrics were found; None before that.
     """
 
-    def __init__(self, route: Route) -> None:
+    def __init__(self, connector: Connector) -> None:
         self.port: Address | None = None
-        self._route = route
+        self._connector = connector
         self._connection = _Connection()
 
     async def close(self) -> None:
@@ -149,28 +147,25 @@ class Scraper:
         """
         if self.port is not None:
             return await self._request(self.port, member_id)
-        failure = Failure(Cause.NOT_FOUND, "no port has them")
-        for port in self._route.metrics_ports():
+        for port in self._connector.metrics_ports():
             try:
                 response = await self._request(port, member_id)
             except CallError as error:
                 _log.debug("no metrics at %s (%s)", port.name, error)
-                if error.failure.diagnosis is Diagnosis.SSH_SESSION_LIMIT:
-                    failure = error.failure
                 await self.close()
             else:
                 self.port = port
                 return response
-        raise CallError(failure)
+        raise CallError(Failure(Cause.NOT_FOUND, "no port has them"))
 
     async def _request(self, port: Address, member_id: str) -> MetricsResponse:
         since_s = time.perf_counter()
         try:
-            async with patient_timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S):
+            async with patient_timeout(METRICS_TIMEOUT_S):
                 if not self._connection.is_idle:
                     self._connection.close()
                     self._connection = _Connection()
-                    await self._route.open_metrics(port, self._connection)  # the route adds TLS
+                    await self._connector.open_metrics(port, self._connection)  # the connector adds TLS
                 headers, body = await self._connection.get(port.port)
         except TimeoutError:
             raise CallError(_TIMED_OUT) from None

@@ -29,6 +29,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.source import DataPosition, SessionOptions
 from helios_desktop.etcd.live.certificate_watch import CertificateWatch
+from helios_desktop.etcd.live.connector import Connector, is_forwarded
 from helios_desktop.etcd.live.etcdctl import with_user
 from helios_desktop.etcd.live.front import list_of_seen, member_behind, read_from
 from helios_desktop.etcd.live.members import MemberFinder, may_list_differ
@@ -40,7 +41,6 @@ from helios_desktop.etcd.live.responses import (
     METRICS,
     METRICS_PERIOD_NS,
     PACE,
-    SESSION_LIMIT,
     STATUS,
     STATUS_PERIOD_NS,
     MemberList,
@@ -49,8 +49,6 @@ from helios_desktop.etcd.live.responses import (
     parse,
     sender_of,
 )
-from helios_desktop.etcd.live.routes.choice import open_route
-from helios_desktop.etcd.live.routes.direct import is_forwarded
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import STATUS_TIMEOUT_S, EtcdClient
 from helios_desktop.etcd.live.rpc.data_hash import hash_data
@@ -71,7 +69,7 @@ MEASURE_PERIOD_NS: Final = 10 * NS
 FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
 MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
 """If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
-_TEMPORARY_CAUSES: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED, Cause.SSH_UNREACHABLE})
+_TEMPORARY_CAUSES: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED})
 _MAY_BE_TUNNEL: Final = frozenset({Cause.REFUSED, Cause.UNREACHABLE, Cause.NO_RESPONSE})
 _MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
 
@@ -79,18 +77,18 @@ _log = logging.getLogger(__name__)
 
 
 class _Link:
-    """The route to one address, and the clients that use it."""
+    """The connector to one address, and the clients that use it."""
 
     def __init__(self, endpoint: Endpoint, may_try: Callable[[], bool]) -> None:
-        self.route = open_route(endpoint)
-        self.client = EtcdClient(endpoint, self.route)
-        self.scraper = Scraper(self.route)
-        self.finder = MemberFinder(endpoint, self.route, may_try)
+        self.connector = Connector(endpoint)
+        self.client = EtcdClient(endpoint, self.connector)
+        self.scraper = Scraper(self.connector)
+        self.finder = MemberFinder(endpoint, self.connector, may_try)
 
     async def aclose(self) -> None:
         # A session that was stopped can also be cancelled meanwhile. Then the rest must be closed, too.
         async with contextlib.AsyncExitStack() as stack:
-            for part in (self.route, self.scraper, self.client):
+            for part in (self.scraper, self.client):
                 stack.push_async_callback(part.close)
 
 
@@ -117,7 +115,6 @@ class EtcdSession:
         self._has_worked = False
         self._has_status = False
         """Whether the last request for a status got a response."""
-        self._is_prepared = False
         self._tool: ToolAccess | None = None
 
         self._member_id = member_behind(endpoint.address)
@@ -168,7 +165,7 @@ class EtcdSession:
                     self._link = None
 
     async def _until_closed(self) -> None:
-        """Return when the user disconnects, so that no login or question outlasts that."""
+        """Return when the user disconnects, so that the connections are closed."""
         await self._was_closed.wait()
         self._was_closed.clear()
 
@@ -194,14 +191,10 @@ class EtcdSession:
         """Poll now, also after a rejection."""
         if self._phase is not Phase.LIVE and not self._is_stopping:
             self._announce(Phase.CONNECTING, Failure(Cause.ASKED))
-            if self._link is not None:
-                self._link.route.retry_now()
             self._wake_up.set()
 
     def skip_backoff(self) -> None:
-        """Poll now. Even during a backoff, the route can have a login that was refused, and that is not repeated."""
-        if self._link is not None:
-            self._link.route.skip_backoff()
+        """Poll now."""
         self._wake_up.set()
 
     def disconnect(self) -> None:
@@ -255,9 +248,6 @@ class EtcdSession:
         while not self._is_stopping:
             if self._is_polling:
                 try:
-                    self._is_prepared = False
-                    await link.route.prepare()
-                    self._is_prepared = True
                     await self._poll_status(link)
                 except CallError as error:
                     self._on_failure(error.failure)
@@ -288,7 +278,7 @@ class EtcdSession:
                 return
             self._epoch += 1
             self._has_worked = True
-            self._tool = with_user(link.route.tool_access(), self._endpoint.credentials.username)
+            self._tool = with_user(link.connector.tool_access(), self._endpoint.credentials.username)
             self._announce(Phase.LIVE)
             self._observe(MEMBER_LIST, members)
             took_ms += self._ms_since(since_ns)
@@ -307,14 +297,14 @@ class EtcdSession:
         if is_slow and self._now_ns() - self._measured_ns > MEASURE_PERIOD_NS:
             await self._probe(link)
         if not self._is_behind_front:
-            self._observe(CERTIFICATE, await self._certificate.read_if_due(link.route))
+            self._observe(CERTIFICATE, await self._certificate.read_if_due(link.connector))
 
     async def _confirm_earlier_member(self, link: _Link) -> None:
         """Raise `CallError` unless the metrics name the member that had this address. Only metrics need no login."""
         if self._earlier is None:
             return
 
-        scraper = Scraper(link.route)
+        scraper = Scraper(link.connector)
         try:
             await scraper.read(self._earlier.member_id)
         except CallError:
@@ -371,7 +361,7 @@ class EtcdSession:
         """Measure a handshake. Return what it means if the member does not respond; None if that is unknown."""
         self._measured_ns = self._now_ns()
         try:
-            took_s = await link.route.measure_connect(PROBE_TIMEOUT_S)
+            took_s = await link.connector.measure_connect(PROBE_TIMEOUT_S)
         except CallError as error:
             return None if self._is_behind_front else error.failure
         if took_s is None:
@@ -386,7 +376,7 @@ class EtcdSession:
         while True:
             await asyncio.sleep(self._schedule_poll(METRICS_PERIOD_NS, METRICS_OFFSET_NS))
             is_due = self._now_ns() >= self._next_metrics_ns and self._cause in _MAY_HAVE_METRICS
-            if self._is_polling and self._is_prepared and is_due:
+            if self._is_polling and is_due:
                 await self._read_metrics(link)
 
     async def _read_metrics(self, link: _Link) -> None:
@@ -404,8 +394,6 @@ class EtcdSession:
         except CallError as error:
             if self._has_status and error.failure.cause is not Cause.TIMEOUT:
                 _log.info("%s: no metrics (%s)", self._name, error)
-                if error.failure.diagnosis is Diagnosis.SSH_SESSION_LIMIT:
-                    self._observe(SESSION_LIMIT, "{}")
                 await link.scraper.close()
                 self._next_metrics_ns = self._now_ns() + self._search_pause_ns
                 self._search_pause_ns = min(2 * self._search_pause_ns, MAX_SEARCH_PAUSE_NS)

@@ -134,7 +134,6 @@ async def _main(
         host = WindowHost(app, program, session, layout, settings, theme)
         window = host.window
         if instance is not None:
-            program.ask_for = window.questions.ask_for
             session.ask = window.questions.ask
         notifications = AlertController(app, program, window, settings)
 

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final, NoReturn
@@ -20,7 +19,6 @@ from helios_desktop.core.monitor.histories import apply_retention
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
-from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_protocol.timestamps import EpochNs
@@ -65,8 +63,6 @@ class Program:
         self.demo_options = demo_options
         self.journals = journals
         self.mutes = Mutes(journals, now_ns)
-        self.ask_for: Callable[[ClusterConfig], Ask] | None = None
-        """Returns how to ask the user on behalf of a cluster. None leaves that to its configuration."""
         self._limits = limits
         self.scratch = scratch
 
@@ -80,13 +76,6 @@ class Program:
             await in_thread(partial(apply_retention, self.journals, self.now_ns(), self._limits().age_s))
             await asyncio.sleep(_RETENTION_INTERVAL_S)
 
-    def asking(self, config: ClusterConfig) -> ClusterConfig:
-        """Return a copy of `config` whose connections can ask the user, for example for an SSH password.
-
-        The copy's `ask` function comes from `ask_for`. If `ask_for` is None, `config` is returned unchanged.
-        """
-        return config if self.ask_for is None else replace(config, ask=self.ask_for(config))
-
     async def _watch(self, config: ClusterConfig, show: OnMonitor, on_message: OnMessage) -> None:
         def show_monitor(monitor: Monitor) -> None:
             remember_login_path(monitor, self.saved_clusters)
@@ -94,7 +83,7 @@ class Program:
             show(monitor)
 
         await watch(
-            config=self.asking(config),
+            config=config,
             folder=self.journals,
             now_ns=self.now_ns,
             on_monitor=show_monitor,

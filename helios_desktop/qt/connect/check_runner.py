@@ -23,7 +23,7 @@ from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE
 from helios_desktop.qt.style.theme import Theme, theme_of, ui_font
 from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.buttons import ToolButton, make_button
+from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import (
     Symbol,
@@ -49,7 +49,7 @@ class ConnectionTest(QWidget):
     """The connection test at the right of the Connect dialog. The dialog places `button` and `copy`.
 
     `button` cancels a running test. Otherwise it only emits `requested`, and the owner must call `start` with the
-    configuration. `changed` reports each new `summary`. `ssh_requested` means that the user clicked the offer of SSH.
+    configuration. `changed` reports each new `summary`.
 
     Args:
         tasks: Runs the test.
@@ -65,7 +65,6 @@ class ConnectionTest(QWidget):
     """The button was pressed, and no test runs."""
     changed = Signal()
     """There is a new result, or the test has started, ended or was cleared."""
-    ssh_requested = Signal()
 
     def __init__(self, tasks: Tasks, run_check: RunCheck) -> None:
         super().__init__()
@@ -79,7 +78,6 @@ class ConnectionTest(QWidget):
         self.copy = make_button("Copy details", self._copy_details)
         self.verdict = _VerdictBox()
         self.advice = make_note()
-        self.use_ssh = ToolButton("Or use etcd over SSH, which needs no local files", "arrow")
         self._steps = vbox()
         self._members = vbox()
         self._members_title = make_label("Cluster", kind="heading")
@@ -154,7 +152,6 @@ class ConnectionTest(QWidget):
         show_text(self.advice, summary.advice)
         self._advice_title.setVisible(bool(summary.advice))
         self.advice.setVisible(bool(summary.advice))
-        self.use_ssh.setVisible(summary.offers_ssh)
         self.changed.emit()
 
     def _pressed(self) -> None:
@@ -169,16 +166,14 @@ class ConnectionTest(QWidget):
 
     def _build(self) -> None:
         self.setAccessibleName("Connection test")
-        self.use_ssh.clicked.connect(self.ssh_requested)
 
         for title in (self._members_title, self._advice_title):
             title.setContentsMargins(_INSET, 14, _INSET, SPACE)
             title.setIndent(0)
         self.advice.setContentsMargins(_INSET, 0, _INSET, GAP)
 
-        link = vbox(self.use_ssh, margins=(GAP, SPACE, 0, 0))
         column = vbox(
-            self.verdict, self._steps, self._members_title, self._members, self._advice_title, self.advice, link, None
+            self.verdict, self._steps, self._members_title, self._members, self._advice_title, self.advice, None
         )
         column.insertSpacing(1, GAP)
         self.setLayout(column)

@@ -1,6 +1,5 @@
 """Words for a connection test: one verdict, the steps that ran at all servers together, and the members. Without Qt."""
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final, NamedTuple
@@ -28,19 +27,12 @@ _PHRASES: Final = {
     CheckStep.LOGIN: ("Signed in", "Cannot sign in"),
     CheckStep.SOCKET: ("WebSocket is open", "WebSocket did not open"),
     CheckStep.STATUS: ("Status received", "No status received"),
-    CheckStep.SSH_LOGIN: ("Signed in over SSH", "Not signed in over SSH"),
-    CheckStep.SUDO: ("", "Certificates cannot be read"),
-    CheckStep.LAYOUT: ("etcd found", "etcd not found"),
     CheckStep.MEMBER_STATUS: ("Status received", "No status received"),
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
 """A step has a phrase for passing and one for failing. Without a phrase, a step that passed is only in the details."""
-_TITLES: Final[dict[Cause | Diagnosis, str]] = {
-    Diagnosis.SSH_SESSION_LIMIT: "sshd allows too few sessions",
+_TITLES: Final = {
     Cause.INTERCEPTED: "A proxy or web server responded",
-    Cause.SSH_UNREACHABLE: "SSH connection failed",
-    Cause.SUDO: "SSH works, but sudo failed",
-    Cause.NO_ETCD: "No etcd found",
 }
 """These are the titles of the failures whose own sentence is too long for a title."""
 _TLS_PROBLEMS: Final = {
@@ -56,9 +48,6 @@ _TLS_PROBLEMS: Final = {
     Diagnosis.WRONG_SERVER_NAME: ("Server certificate not trusted", "server_name"),
     Diagnosis.CA_EXPIRED: ("", "ca_file"),
     Diagnosis.PORT_REQUIRES_TLS: ("", "ca_file"),
-    Diagnosis.NODE_CERTIFICATE_EXPIRED: ("Certificate expired", "address"),
-    Diagnosis.NODE_CERTIFICATE_UNUSABLE: ("Client certificate refused", "address"),
-    Diagnosis.NODE_DISTRUSTS_SERVER: ("Server certificate not trusted", "address"),
 }
 """Each problem has a title, and the row of the form that can fix it; "" stands for the usual ones."""
 _OTHER_KIND: Final = "If it is not Helios, choose its kind above."
@@ -73,12 +62,9 @@ _ADVICE: Final = {
     Diagnosis.PORT_MAY_REQUIRE_TLS: (
         f"If the port is a tunnel, check both of its ends. If the port requires TLS, use https://. {_OTHER_KIND}"
     ),
-    Diagnosis.SUDO_WRONG_PASSWORD: "Test again to enter it again.",
 }
 _ADVICE_BY_CAUSE: Final = {
     Cause.NOT_HELIOS: f"Check the port, and whether it should be https:// instead of http://. {_OTHER_KIND}",
-    Cause.SSH_DENIED: "Check the user (USER@HOST) and your key (`ssh-add -l`), then test again.",
-    Cause.SSH_CANCELLED: "Test again to be asked again.",
 }
 
 
@@ -112,7 +98,6 @@ class CheckSummary:
         members: One row per member, the leader first.
         advice: What to do about a failure; "" for nothing.
         field: The name of the row of `ConnectForm` that can fix the failure; "" for none.
-        offers_ssh: Whether to suggest connecting over SSH, which does not need the TLS files that failed.
     """
 
     title: str
@@ -122,7 +107,6 @@ class CheckSummary:
     members: tuple[SummaryRow, ...] = ()
     advice: str = ""
     field: str = ""
-    offers_ssh: bool = False
 
 
 def progress(check: ClusterCheck) -> CheckSummary:
@@ -191,6 +175,8 @@ def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, Check
     hosts_text = f"{passed_count} of {total} hosts" if total > 1 else ""
     if failures:
         address, failure = next(iter(failures.items()))
+        if failure.cause is Cause.UNSUPPORTED:
+            failed_text = "Address is not supported"
         # The verdict explains the failure that keeps the dialog open.
         is_tolerated = check.is_ready or failure.cause in POLLED_INSTEAD
         note = _note(address, failure, with_address=total > 1) if is_tolerated else ""
@@ -207,7 +193,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, Check
 
     if step is CheckStep.CLIENT_CERTIFICATE and not check.config.tls.cert_file:
         passed_text = "No client certificate is needed"
-    if hosts_text and (passed_count < total or step in {CheckStep.ADDRESS, CheckStep.SSH_LOGIN}):
+    if hosts_text and (passed_count < total or step is CheckStep.ADDRESS):
         return SummaryRow(Outcome.OK, passed_text, hosts_text)
 
     brief = min(result.brief for result in results.values())
@@ -217,7 +203,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, Check
 
 def _note(address: Address, result: CheckResult, *, with_address: bool) -> str:
     prefix = f"{address.name}: " if with_address else ""
-    return f"{prefix}{result.text} {_advice(result, address)}".rstrip()
+    return f"{prefix}{result.text} {_advice(result)}".rstrip()
 
 
 def _ready(check: ClusterCheck) -> CheckSummary:
@@ -268,16 +254,10 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     address, failure = next(iter(check.failures.items()))
     reason = failure.reason.removeprefix(f"{address.host_and_port}: ")
 
-    if any(re.search(rf"host(name)? {re.escape(jump.host)}[: ]", reason) for jump in config.jump_hosts):
-        title = "Jump host does not respond"
-        field = "jump_host"
-    else:
-        short_title = _TITLES.get(failure.diagnosis) or _TITLES.get(failure.cause)
-        title = short_title or failure.title or f"{step_name(failure.step)} check failed"
-        field = _field_of(failure, address)
-
+    title = _TITLES.get(failure.cause) or failure.title or f"{step_name(failure.step)} check failed"
+    field = _field_of(failure)
     detail = _failure_detail(check, failure, reason)
-    summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure, address), field=field)
+    summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure), field=field)
 
     if field == "password" and config.credentials.is_anonymous:
         user = "an administrator, or a token" if accepts_tokens(config.addresses) else "an etcd user"
@@ -290,8 +270,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
         return summary
 
     tls_title, _field = _TLS_PROBLEMS.get(failure.diagnosis, ("", ""))
-    offers_ssh = field in {"ca_file", "cert_file"} and not (address.is_helios or address.is_ssh)
-    summary = replace(summary, title=tls_title or title, offers_ssh=offers_ssh)
+    summary = replace(summary, title=tls_title or title)
 
     certificate = client_certificate(config.tls) if failure.diagnosis is Diagnosis.CLIENT_CERTIFICATE_EXPIRED else None
     if certificate is None:
@@ -321,7 +300,7 @@ def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> s
     return detail
 
 
-def _field_of(failure: CheckResult, address: Address) -> str:
+def _field_of(failure: CheckResult) -> str:
     match failure.cause:
         case Cause.BAD_CREDENTIALS if failure.diagnosis is not Diagnosis.LOGIN_INTERCEPTED:
             return "password"
@@ -331,20 +310,18 @@ def _field_of(failure: CheckResult, address: Address) -> str:
             return "plain_text"
         case Cause.TLS:
             _title, field = _TLS_PROBLEMS.get(failure.diagnosis, ("", ""))
-            return field or ("certificates" if address.is_ssh else "address")
+            return field or "address"
         case _:
             return "address"
 
 
-def _advice(result: CheckResult, address: Address) -> str:
+def _advice(result: CheckResult) -> str:
     """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
-    if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE and result.diagnosis is Diagnosis.NONE:
-        step = "Start" if address.is_ssh else "Choose etcd over SSH, or start"
-        return f"{step} etcd with --listen-metrics-urls and specify that port as the metrics port."
+    if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
+        return "Start etcd with --listen-metrics-urls and specify that port as the metrics port."
 
     if result.diagnosis is Diagnosis.NONE:
         own_advice = _ADVICE_BY_CAUSE.get(result.cause)
     else:
         own_advice = _ADVICE.get(result.diagnosis)
-    advice = own_advice if own_advice and result.title else result.advice
-    return re.sub(r"`([^`]*)`", r"“\1”", advice)
+    return own_advice if own_advice and result.title else result.advice

@@ -2,7 +2,6 @@
 
 import dataclasses
 from collections.abc import Callable, Coroutine, Iterator, Sequence
-from contextlib import AsyncExitStack
 from functools import partial
 from typing import Any
 
@@ -12,7 +11,6 @@ from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
-from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins, release_logins_later
 from helios_desktop.core.monitor.fleet import OpenCluster, find_saved
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
@@ -368,7 +366,6 @@ class ConnectController:
         connects: bool = True,
     ) -> Answer | None:
         """Show the Connect dialog, and return the user's answer; None if it was cancelled."""
-        logins = AsyncExitStack()
         dialog = ConnectDialog(
             self._host.saved_clusters,
             self._window,
@@ -377,7 +374,6 @@ class ConnectController:
             reason=reason,
             stored_login=stored_login,
             connects=connects,
-            run_check=partial(self._check, logins),
         )
         self._tasks.start(self._show_secret_store(dialog))
 
@@ -386,17 +382,6 @@ class ConnectController:
             return dialog.answer
         finally:
             dialog.deleteLater()
-            uses_ssh = dialog.answer is not None and any(address.is_ssh for address in dialog.answer.config.addresses)
-            if uses_ssh and connects:
-                self._tasks.start(release_logins_later(logins))
-            else:
-                await logins.aclose()
-
-    async def _check(self, logins: AsyncExitStack, check: ClusterCheck) -> None:
-        """Run a test whose SSH logins stay in `logins`, so that no later test or connection asks again."""
-        check.config = dataclasses.replace(check.config, ask=self.questions.ask_for(check.config))
-        await logins.enter_async_context(keep_logins(check.config))
-        await check.run()
 
     async def _show_secret_store(self, dialog: ConnectDialog) -> None:
         secrets = self._host.secrets

@@ -7,10 +7,11 @@ from typing import Final
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QMessageBox, QWidget
 
-from helios_desktop.core.config.choices import GATEWAY, ssh_choice
+from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
-from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.connect_form import ConnectForm
@@ -153,7 +154,7 @@ class ConnectDialog(ModalDialog):
 
     @staticmethod
     def _was_refused(check: ClusterCheck) -> bool:
-        return any(failure.cause in REFUSED_LOGINS for failure in check.failures.values())
+        return any(failure.cause is Cause.BAD_CREDENTIALS for failure in check.failures.values())
 
     def _on_test_change(self) -> None:
         test = self.test
@@ -268,15 +269,6 @@ class ConnectDialog(ModalDialog):
 
     # Widgets
 
-    def _use_ssh(self) -> None:
-        """Switch to SSH, with the hosts of the addresses that were tested."""
-        check = self.test.check
-        addresses = () if check is None else check.config.addresses
-        hosts = dict.fromkeys(address.server_name for address in addresses)
-        self.form.address.setText("\n".join(f"[{host}]" if ":" in host else host for host in hosts))
-        self.form.choose(ssh_choice(self.form.choice))
-        self.form.focus_row("address")
-
     def _reveal(self, row: QWidget) -> None:
         # The row has its place only after the next layout.
         QTimer.singleShot(0, row, lambda: self._fields.ensureWidgetVisible(row, 0, PAD))
@@ -302,4 +294,3 @@ class ConnectDialog(ModalDialog):
         self.form.revealed.connect(self._reveal)
         self.test.requested.connect(lambda: self._start_test(self.test.requested.emit))
         self.test.changed.connect(self._on_test_change)
-        self.test.ssh_requested.connect(self._use_ssh)

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 from PySide6.QtCore import QRegularExpression, Signal
 from PySide6.QtGui import QRegularExpressionValidator
-from PySide6.QtWidgets import QCheckBox, QComboBox, QLineEdit, QWidget
+from PySide6.QtWidgets import QCheckBox, QLineEdit, QWidget
 
 from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.config.cluster_config import with_tls
@@ -34,11 +34,6 @@ from helios_desktop.qt.widgets.labels import show_tip
 _PORT: Final = QRegularExpression("[0-9]{0,5}")
 _LABEL_ROWS: Final = ("environment", "label")
 _FILE_FILTERS: Final = ("PEM files (*.pem *.crt *.cer *.key)", "All files (*)")
-_LOCAL_FILES: Final = "Files on this machine"
-_CERTIFICATES: Final = {
-    "Find automatically": "They stay on the hosts, and are read with sudo if necessary. Nothing is installed there.",
-    _LOCAL_FILES: "SSH then only forwards the port, and needs no sudo.",
-}
 
 
 class ConnectForm(QWidget):
@@ -70,7 +65,6 @@ class ConnectForm(QWidget):
 
         self.choices = ChoiceBar(CHOICES)
         self.address = AddressField()
-        self.jump_host = QLineEdit()
         self.metrics_port = QLineEdit()
 
         self.username = QLineEdit()
@@ -78,7 +72,6 @@ class ConnectForm(QWidget):
         self.token = QLineEdit()
         self.plain_text = QCheckBox("Allow an unencrypted connection")
 
-        self.certificates = QComboBox()
         self.ca_file = QLineEdit()
         self.cert_file = QLineEdit()
         self.key_file = QLineEdit()
@@ -125,7 +118,6 @@ class ConnectForm(QWidget):
             tls_server_name=tls.server_name,
             insecure_skip_tls_verify=tls.skips_verify,
             metrics_port=int(self._text("metrics_port") or 0),
-            jump_host=self._text("jump_host"),
             allows_plain_text="plain_text" in self._order and self.plain_text.isChecked(),
         )
 
@@ -182,8 +174,6 @@ class ConnectForm(QWidget):
 
     def _main_rows(self) -> list[str]:
         rows = ["address", *self.choice.rows]
-        if self.choice.is_ssh and self.certificates.currentText() != _LOCAL_FILES:
-            rows = [name for name in rows if name not in FILES]
         if self._is_editing:
             rows += _LABEL_ROWS
         return rows
@@ -238,7 +228,6 @@ class ConnectForm(QWidget):
         self.address.setAccessibleName(choice.label)
         self.address.setPlaceholderText(choice.example)
         self.username.setPlaceholderText("" if choice is GATEWAY else "Only if etcd requires a login")
-        rows["certificates"].hint = self.certificates.currentData()
         rows["skips_verify"].hint = NOT_VERIFIED if self.skips_verify.isChecked() else ""
 
         for row in rows.values():
@@ -327,8 +316,6 @@ class ConnectForm(QWidget):
             addresses = parse_addresses(text)
             self.choice = choice_of(addresses)
             self._user_choice = self.choice
-            if all(address.is_ssh for address in addresses):
-                text = "\n".join(str(address).removeprefix("ssh://") for address in addresses)
         self.address.setText(text)
         self._last_guess = guess_choice(text, self._user_choice)
 
@@ -337,12 +324,9 @@ class ConnectForm(QWidget):
         self.ca_file.setText(cluster.ca_file)
         self.cert_file.setText(cluster.cert_file)
         self.key_file.setText(cluster.key_file)
-        self.jump_host.setText(cluster.jump_host)
         self.server_name.setText(cluster.tls_server_name)
         self.metrics_port.setText(str(cluster.metrics_port or ""))
 
-        if cluster.ca_file or cluster.cert_file:
-            self.certificates.setCurrentText(_LOCAL_FILES)
         self.environment.show_value(cluster.environment)
         self.colour.show_colour(cluster.colour)
         self.skips_verify.setChecked(cluster.insecure_skip_tls_verify)
@@ -353,12 +337,11 @@ class ConnectForm(QWidget):
     def _connect(self) -> None:
         self.choices.chosen.connect(self.choose)
         self.address.textChanged.connect(self._on_address_change)
-        for field in (self.username, self.password, self.token, self.jump_host, self.server_name, self.metrics_port):
+        for field in (self.username, self.password, self.token, self.server_name, self.metrics_port):
             field.textChanged.connect(self._on_change)
         for field in (self.ca_file, self.cert_file, self.key_file):
             field.textChanged.connect(self._on_change)
             field.editingFinished.connect(self._show_files)
-        self.certificates.currentIndexChanged.connect(self._on_change)
         self.plain_text.toggled.connect(self._on_change)
         self.skips_verify.toggled.connect(self._on_change)
 
@@ -373,8 +356,6 @@ class ConnectForm(QWidget):
             "username": FormRow("Username", self.username),
             "password": FormRow("Password", self.password),
             "token": FormRow("Token", self.token),
-            "jump_host": FormRow("Jump host", self.jump_host, "Optional, as for ssh -J."),
-            "certificates": FormRow("Certificates", self.certificates),
             "server_name": FormRow("TLS server name", self.server_name),
             "skips_verify": FormRow("", self.skips_verify),
             "metrics_port": FormRow("Metrics port", self.metrics_port),
@@ -408,9 +389,6 @@ class ConnectForm(QWidget):
         self.label.setPlaceholderText("For example EU-PROD")
         show_tip(self.plain_text, "This applies to all members of the cluster, including those that you do not list.")
 
-        for title, hint in _CERTIFICATES.items():
-            self.certificates.addItem(title, hint)
-        self.certificates.setProperty("kind", "field")
         self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))
         self.environment.show_value("")
 

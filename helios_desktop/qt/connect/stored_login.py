@@ -51,11 +51,7 @@ class StoredLogin:
 
 
 def _host(address: Address) -> str:
-    host = address.host if address.is_socket else address.host.lower()
-    if address.is_ssh and address.path:
-        target, _port = address.ssh_target
-        return f"{target} via {host}"
-    return host
+    return address.host if address.is_socket else address.host.lower()
 
 
 def _is_as_safe(address: Address, tls: Tls, old_address: Address, old_tls: Tls) -> bool:

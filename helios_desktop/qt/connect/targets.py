@@ -21,14 +21,12 @@ from helios_desktop.core.sources.net.address import (
     MAX_PORT,
     Address,
     AddressError,
-    jump_hosts_text,
-    parse_jump_hosts,
     short_name,
 )
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import TrustError
 
-Field = Literal["address", "jump_host", "files", "server_name", "metrics_port", "plain_text", "token"]
+Field = Literal["address", "files", "server_name", "metrics_port", "plain_text", "token"]
 
 
 class TargetError(ValueError):
@@ -62,10 +60,6 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
     except AddressError as error:
         raise TargetError("address", str(error)) from None
-    try:
-        jump_hosts = parse_jump_hosts(saved_cluster.jump_host)
-    except AddressError as error:
-        raise TargetError("jump_host", str(error)) from None
     if saved_cluster.metrics_port > MAX_PORT:
         raise TargetError("metrics_port", f"Invalid port: leave it out, or use one up to {MAX_PORT}.")
 
@@ -97,7 +91,6 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         login_path=saved_cluster.login_path,
         saved_id=saved_cluster.id,
         metrics_port=saved_cluster.metrics_port,
-        jump_hosts=jump_hosts,
     )
 
 
@@ -119,7 +112,6 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
         tls_server_name=config.tls.server_name,
         insecure_skip_tls_verify=config.tls.skips_verify,
         metrics_port=config.metrics_port,
-        jump_host=jump_hosts_text(config.jump_hosts),
         allows_plain_text=config.allows_plain_text,
         topics=config.topics,
         opaque_token_life_s=config.opaque_token_life_s,

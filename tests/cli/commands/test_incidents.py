@@ -12,7 +12,7 @@ import pytest
 from helios_desktop.cli.commands.incidents import IncidentsOptions, incidents_of_recording, print_incidents
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording
-from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
+from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
@@ -173,11 +173,3 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
     assert "node3 is down" in second
     assert begun[:23] < over[:23] < second[:23]
     assert "watching for incidents until Ctrl-C" in err.getvalue()
-
-
-@pytest.mark.parametrize(("for_s", "since", "watched_s"), [(None, None, None), (None, 60, AFTER_LOGS_S), (90, 60, 90)])
-def test_live_cluster_with_since_is_watched_only_briefly(
-    for_s: float | None, since: int | None, watched_s: float | None
-) -> None:
-    bounds = TimeRange(None if since is None else BeforeEnd(since * NS))
-    assert IncidentsOptions(for_s=for_s, bounds=bounds).watched_s == watched_s

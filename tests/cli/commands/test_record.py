@@ -62,15 +62,15 @@ async def test_signal_stops_recording_cleanly(tmp_path: Path, err: io.StringIO, 
         assert reader.extent().observations == 2
 
 
-async def test_a_declined_login_closes_the_recording(tmp_path: Path, err: io.StringIO) -> None:
+async def test_a_refused_login_closes_the_recording(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "a.helios"
-    refused = phase(Phase.REJECTED, Cause.SSH_CANCELLED)
+    refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS)
     cluster = cluster_of(phase(Phase.LIVE), STATUS, refused)
     assert await run(cluster, path, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
         assert reader.extent().observations == 3
-    assert f"gw:8080: {explain(Cause.SSH_CANCELLED, '').summary}" in err.getvalue()
+    assert f"gw:8080: {explain(Cause.BAD_CREDENTIALS, '').summary}" in err.getvalue()
 
 
 async def test_existing_file_is_replaced_only_with_force(tmp_path: Path, err: io.StringIO) -> None:

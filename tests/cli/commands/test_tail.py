@@ -197,7 +197,7 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS, Cause.SSH_DENIED])
+@pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS])
 async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: OutputStream, cause: Cause) -> None:
     lost = phase(Phase.BACKOFF, Cause.SERVER_CLOSED)
     refused = phase(Phase.BACKOFF, cause)
@@ -213,10 +213,10 @@ async def test_refused_password_stops_tail(out: OutputStream, err: OutputStream)
     assert await run(monitor, out, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
 
 
-async def test_declined_ssh_login_stops_tail(out: OutputStream, err: OutputStream) -> None:
-    monitor = monitor_of(phase(Phase.LIVE), STATUS, phase(Phase.REJECTED, Cause.SSH_CANCELLED))
+async def test_refused_login_stops_tail(out: OutputStream, err: OutputStream) -> None:
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, phase(Phase.REJECTED, Cause.BAD_CREDENTIALS))
     assert await run(monitor, out, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
-    assert "gw:8080: SSH login" in err.getvalue()
+    assert "gw:8080: Login failed" in err.getvalue()
 
 
 @pytest.mark.slow

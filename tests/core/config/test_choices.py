@@ -4,21 +4,17 @@ import pytest
 
 from helios_desktop.core.config.choices import GATEWAY, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.etcd.choices import ETCD, SSH
+from helios_desktop.etcd.choices import ETCD
 
 
 @pytest.mark.parametrize(
     ("text", "chosen", "expected"),
     [
-        ("ssh://cp1", GATEWAY, SSH),
-        ("ubuntu@cp1", ETCD, SSH),
-        ("ssh cp1", GATEWAY, SSH),
+        ("ssh://cp1", GATEWAY, ETCD),
         ("https://one:2379,https://two:2379", GATEWAY, ETCD),
-        ("unix:///run/etcd.sock", SSH, ETCD),
+        ("unix:///run/etcd.sock", GATEWAY, ETCD),
         ("helios://one:8443", ETCD, GATEWAY),
-        ("https://one:8443", SSH, GATEWAY),
         ("https://one:8443", ETCD, ETCD),
-        ("cp1:2222", SSH, SSH),
         ("https://me:pw@one", GATEWAY, GATEWAY),
     ],
 )
@@ -33,8 +29,7 @@ def test_an_address_selects_its_choice(text: str, chosen: ConnectChoice, expecte
         (GATEWAY, "https://one:2379 localhost:2379", ("wss://one:2379", "ws://localhost:2379")),
         (ETCD, "https://one:2379", ("https://one:2379",)),
         (ETCD, "https://one:8443, two", ("etcds://one:8443", "etcd://two")),
-        (SSH, "ssh ada@cp1", ("ssh://ada@cp1",)),
-        (SSH, "ssh://ada@cp1,cp2", ("ssh://ada@cp1", "cp2")),
+        (ETCD, "ssh://ada@cp1,cp2", ("ssh://ada@cp1", "cp2")),
     ],
 )
 def test_saved_addresses_are_read_back_as_the_same_choice(

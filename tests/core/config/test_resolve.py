@@ -12,7 +12,6 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.sources.net.address import jump_hosts_text
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_protocol.topics import Topic
@@ -338,17 +337,3 @@ async def test_skipped_verification_and_metrics_port_come_from_the_saved_cluster
     assert found.skips_verify is True
     assert found.metrics_port == 9090
     assert (await user.find("Production", metrics_port=2381)).metrics_port == 2381
-
-
-async def test_jump_host_comes_from_the_option_or_the_saved_cluster(user: User) -> None:
-    user.saved_clusters.save(SavedCluster(id="k8s", name="k8s", addresses=("ssh://cp1",), jump_host="ada@a:22, [::1]"))
-    assert jump_hosts_text((await user.find("k8s")).jump_hosts) == "ada@a:22,[::1]"
-    assert jump_hosts_text((await user.find("k8s", jump_host="b")).jump_hosts) == "b"
-    with pytest.raises(InvalidSourceError, match="no effect without SSH"):
-        await user.find("one:2379", jump_host="b")
-
-
-@pytest.mark.parametrize("text", ["-oProxyCommand=id", "a b", "a;id", "$(id)@a", "a%h", "a,,b", "a/b:22", "me:pw@a"])
-async def test_jump_host_cannot_be_an_option_or_a_command(user: User, text: str) -> None:
-    with pytest.raises(InvalidSourceError, match="not a jump host"):
-        await user.find("ssh://cp1", jump_host=text)

@@ -166,14 +166,21 @@ async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_
     lock.release()
 
 
-@pytest.mark.parametrize("name", ["prod", pytest.param("http://127.0.0.1:1", marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("name", "address"),
+    [
+        ("prod", "localhost:1"),
+        ("prod", "ssh://cp1"),
+        pytest.param("http://127.0.0.1:1", "localhost:1", marks=pytest.mark.slow),
+    ],
+)
 async def test_commands_read_the_history_of_a_cluster_that_is_down(
-    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    name: str, address: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
     for variable in (CONFIG_HOME, DATA_HOME):
         monkeypatch.setenv(variable, str(tmp_path))
-    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=(address,), username="admin"))
     export = ["export", name, "--since", "12h", "--out", "night.csv"]
     with pytest.raises(CommandError, match=f"There is no history of {name}"):
         await run(export, {})

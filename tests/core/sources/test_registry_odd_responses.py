@@ -28,8 +28,8 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live import metrics as metrics_of
 from helios_desktop.etcd.live import session as etcd_session
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
-from helios_desktop.etcd.live.routes.direct import DirectRoute
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.scraper import MetricsResponse, Scraper
@@ -133,7 +133,7 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
     with (
         patch.object(EtcdClient, "read", read),
         patch.object(Scraper, "read", scrape),
-        patch.object(DirectRoute, "measure_connect", return_value=0.001),
+        patch.object(Connector, "measure_connect", return_value=0.001),
     ):
         async with aclosing(etcd_session._Link(endpoint, lambda: True)) as link:
             while waiting:

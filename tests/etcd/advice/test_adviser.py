@@ -93,11 +93,11 @@ def test_replacing_a_member_defers_to_its_distribution() -> None:
     assert last.link == procedures.REPLACE_MEMBER
 
 
-def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1", layout: str = "") -> list[str]:
+def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1") -> list[str]:
     """Return the commands of all rules for a checkpoint whose author has chosen these values."""
     state = FakeEtcdCluster(calm_s=1).state
     observers = {
-        name: replace(observer, capabilities=replace(observer.capabilities, tool=tool, layout=layout))
+        name: replace(observer, capabilities=replace(observer.capabilities, tool=tool))
         for name, observer in state.observers.items()
     }
     members = {**state.members, "b": replace(state.members["b"], address=address, member_id=address)}
@@ -113,12 +113,11 @@ def test_checkpoint_cannot_choose_a_program_or_an_argument(hostile: str) -> None
     options = {"endpoints": "http://b:1"}
     tools = [
         *(ToolAccess(options | {name: hostile}) for name in ("endpoints", "cacert", "user", "etcdctl")),
-        *(ToolAccess(options, host, is_own_host=True) for host in (hostile, "-oProxyCommand=planted")),
-        *(ToolAccess(options, "cp1", ssh_settings={name: hostile}) for name in ("HostName", "ProxyCommand")),
+        *(ToolAccess(options, host) for host in (hostile, "-oProxyCommand=planted")),
     ]
     commands = [command for tool in tools for command in commands_after_checkpoint(tool)]
     for address in (f"{hostile}:1", f"b:{hostile}", "-planted:1"):
-        commands += commands_after_checkpoint(ToolAccess(options), address, hostile)
+        commands += commands_after_checkpoint(ToolAccess(options), address)
     assert any("etcdctl" in command for command in commands)
     assert [command for command in commands if "planted" in command] == []
 
@@ -145,7 +144,7 @@ def test_address_from_a_server_cannot_change_a_command(host: str, command: str) 
     assert steps_for("packet_loss", ["b"], state)[-1].command == command
 
 
-def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() -> None:
+def test_command_has_the_members_own_address_not_that_of_a_tunnel() -> None:
     state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
     assert "-connect 10.0.0.2:2379 " in steps_for("certificate", ["b"], state)[0].command
@@ -168,58 +167,22 @@ def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds(
     )
 
 
-def test_etcdctl_runs_on_the_machine_that_has_the_key() -> None:
-    cluster = FakeEtcdCluster(1, calm_s=1)
-    options = {"endpoints": "https://a:1", "key": "/k"}
-    settings = {"HostName": "10.0.0.2", "ProxyCommand": "x"}
-    cluster.connect("a", tool=ToolAccess(options, "cp1", needs_sudo=True, ssh_settings=settings))
-    *ssh, remote = shlex.split(steps_for("duplicate_id", ["a"], cluster.state)[0].command, comments=True)
-    assert ssh == ["ssh", "-t", "-oHostName=10.0.0.2", "cp1"]
-    assert remote == "sudo etcdctl --endpoints=https://a:1 --key=/k member list -w table"
-
-
-def over_ssh(ca_file: str = "", own: str = "abc") -> ClusterState:
-    """The user has named cp1, which is a's machine. A member that is not in `own` is reached through it."""
+def state_with(tool: ToolAccess) -> ClusterState:
     cluster = FakeEtcdCluster(calm_s=1)
     for name in "abc":
-        settings = {"ProxyJump": "gate"} | ({"HostName": f"peer-{name}"} if name in own and name != "a" else {})
-        tool = ToolAccess({"cacert": ca_file}, "cp1", needs_sudo=True, ssh_settings=settings, is_own_host=name in own)
         cluster.connect(name, tool=tool)
     cluster.run(2)
     return cluster.state
 
 
-@pytest.mark.parametrize(
-    ("node", "own", "command"),
-    [
-        ("a", "abc", "ssh -oProxyJump=gate cp1 iostat -x 1 5"),
-        (
-            "b",
-            "abc",
-            "ssh -oHostName=peer-b -oProxyJump=gate cp1 iostat -x 1 5 # runs on b, with the SSH settings of cp1",
-        ),
-        ("b", "ac", "ssh b iostat -x 1 5"),
-    ],
-)
-def test_command_for_a_host_has_only_a_login_that_the_monitor_has_used(node: str, own: str, command: str) -> None:
-    assert steps_for("disk_hangs", [node], over_ssh(own=own))[0].command == command
-
-
-def test_address_from_a_server_does_not_become_a_setting_of_ssh() -> None:
-    state = over_ssh(own="a")
-    state = replace(state, members={"b": replace(state.members["b"], address="$(x):1")})
-    assert "HostName" not in steps_for("disk_hangs", ["b"], state)[0].command
-
-
-@pytest.mark.parametrize(("nodes", "peer"), [("a", "b"), ("ac", "c")])
-def test_ping_runs_at_the_other_end_of_the_link(nodes: str, peer: str) -> None:
-    command = steps_for("broken_link", nodes, over_ssh())[0].command
-    assert command.startswith(f"ssh -oHostName=peer-{peer} -oProxyJump=gate cp1 ping -c 50 -i 0.2 a # runs on {peer},")
+def test_no_etcdctl_for_ssh_recording() -> None:
+    state = state_with(ToolAccess({"endpoints": "https://127.0.0.1:2379"}, host="cp1"))
+    assert steps_for("duplicate_id", ["a"], state)[0].command == ""
 
 
 def test_fault_of_the_whole_network_does_not_single_out_the_member_in_its_commands() -> None:
-    assert "use a only as an example" in steps_for("packet_loss", "abc", over_ssh())[0].why
-    assert "example" not in steps_for("packet_loss", "a", over_ssh())[0].why
+    assert "use a only as an example" in steps_for("packet_loss", "abc", state_with(ToolAccess()))[0].why
+    assert "example" not in steps_for("packet_loss", "a", state_with(ToolAccess()))[0].why
 
 
 _POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'"
@@ -228,23 +191,17 @@ _POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'
 @pytest.mark.parametrize(
     ("name", "log"),
     [
-        ("k3s", "sudo journalctl -u k3s -S '1970-01-01 01:00 UTC'"),
-        ("kubespray", "sudo journalctl -u etcd -S '1970-01-01 01:00 UTC'"),
+        ("k3s", "journalctl -u k3s -S '1970-01-01 01:00 UTC'"),
+        ("kubespray", "journalctl -u etcd -S '1970-01-01 01:00 UTC'"),
         ("kubeadm", _POD_LOG),
         ("RKE2", _POD_LOG),
         ("Bitnami", ""),
     ],
 )
 def test_command_reads_the_log_of_the_distribution(name: str, log: str) -> None:
-    state = over_ssh(next(known.ca_file for known in DISTRIBUTIONS if known.name == name))
-    assert " ".join(shlex.split(steps_for("stopped", ["a"], state)[1].command)[4:]) == log
-
-
-def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
-    commands = [step.command for step in steps_for("stopped", ["a"], over_ssh())]
-    (command,) = (command for command in commands if "journalctl -t kernel" in command)
-    assert command.startswith("ssh -t ")
-    assert shlex.split(command)[-1].startswith("sudo journalctl -t kernel ")
+    ca_file = next(known.ca_file for known in DISTRIBUTIONS if known.name == name)
+    state = state_with(ToolAccess({"cacert": ca_file}))
+    assert " ".join(shlex.split(steps_for("stopped", ["a"], state)[1].command)[2:]) == log
 
 
 def test_steps_are_those_of_the_open_incidents() -> None:

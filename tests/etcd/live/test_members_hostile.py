@@ -3,9 +3,9 @@
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.members import MemberFinder
 from helios_desktop.etcd.live.responses import Member, MemberList
-from helios_desktop.etcd.live.routes.direct import DirectRoute
 from tests.support.etcd.hostile_member import Asked, honest, serving
 
 
@@ -19,6 +19,6 @@ async def test_no_address_is_tried_beyond_the_limit() -> None:
     async with serving(respond, members=2) as ports:
         member = Member("1", "a", tuple(f"http://127.0.0.1:{port}" for port in ports))
         endpoint = Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials())
-        finder = MemberFinder(endpoint, DirectRoute(endpoint), iter([True, False]).__next__)
+        finder = MemberFinder(endpoint, Connector(endpoint), iter([True, False]).__next__)
         await finder.find(MemberList(members=(member,)), "1", is_front=False)
     assert tried == [1]

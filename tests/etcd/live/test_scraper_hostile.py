@@ -13,8 +13,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.metrics import QUOTA
-from helios_desktop.etcd.live.routes.direct import DirectRoute
 from helios_desktop.etcd.live.scraper import MAX_METRICS_BYTES, Scraper
 from tests.support.etcd.hostile_member import ON_METRICS, Respond, honest, http, metrics_of, serving
 
@@ -23,7 +23,7 @@ from tests.support.etcd.hostile_member import ON_METRICS, Respond, honest, http,
 async def scraper_of(respond: Respond) -> AsyncIterator[Scraper]:
     """Yield a scraper that has found the metrics of a member, which responds like this from now on."""
     async with serving(lambda asked: respond(asked) if asked.number else honest(asked)) as (port,):
-        scraper = Scraper(DirectRoute(Endpoint(parse_address(f"etcd://127.0.0.1:{port}"), Credentials())))
+        scraper = Scraper(Connector(Endpoint(parse_address(f"etcd://127.0.0.1:{port}"), Credentials())))
         try:
             await scraper.read("1")
             yield scraper
@@ -33,7 +33,7 @@ async def scraper_of(respond: Respond) -> AsyncIterator[Scraper]:
 
 @pytest.fixture(autouse=True)
 def _no_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let a limit end each attack, as it must over SSH, where a request has minutes."""
+    """Let a size limit end each attack, instead of the timeout."""
     monkeypatch.setattr("helios_desktop.etcd.live.scraper.METRICS_TIMEOUT_S", 60)
 
 

@@ -29,7 +29,7 @@ from helios_desktop.qt.connect.targets import make_config
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.app.programs import Start, export
 from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
-from tests.support.qt.user import answer, choose, choose_in, click, fill, opened, press, scroll_and_click
+from tests.support.qt.user import answer, choose, choose_in, click, fill, opened, scroll_and_click
 from tests.support.trust import pem_file, server_tls
 from tests.support.waiting import until
 
@@ -175,11 +175,6 @@ def new_key(site: Site) -> Change:
     return Change(lambda form: enter(form, cert_file=path, key_file=path), {"cert_file": other, "key_file": other})
 
 
-def find_certificates(form: ConnectForm) -> None:
-    form.certificates.setFocus()
-    press(form, "Up")
-
-
 CHANGES: dict[str, Callable[[Site], Change]] = {
     "address": lambda site: Change(
         lambda form: enter(form, address=site.server.url), {"addresses": ("https://127.0.0.1:1",)}
@@ -208,19 +203,6 @@ CHANGES: dict[str, Callable[[Site], Change]] = {
         lambda form: enter(form, metrics_port="2"),
         {"addresses": ("etcd://127.0.0.1:1",)},
         lambda window: monitor_of(window).config.metrics_port == 2,
-        has_server=False,
-    ),
-    "jump_host": lambda _site: Change(
-        lambda form: enter(form, jump_host="127.0.0.1:2"),
-        {"addresses": ("ssh://127.0.0.1:1",)},
-        lambda window: monitor_of(window).config.jump_hosts,
-        has_server=False,
-    ),
-    "certificates": lambda _site: Change(
-        find_certificates,
-        {"addresses": ("ssh://127.0.0.1:1",)},
-        lambda window: not monitor_of(window).config.tls.is_requested,
-        needs_approval=True,
         has_server=False,
     ),
     "name": lambda _site: Change(

@@ -17,12 +17,10 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
-from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from tests.support.qt.steps import arrived
@@ -43,18 +41,6 @@ async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters
     window.view.navigator.toggle_all_clusters()
     await host.connect(cluster("a", 9))
     assert window.pages.currentWidget() is window.panels
-
-
-async def test_each_cluster_asks_in_the_window_under_its_name(host: WindowHost, program: Program) -> None:
-    program.ask_for = host.window.questions.ask_for
-    monitor = (await program.fleet.open(cluster("shop", 9))).monitor
-    assert monitor is not None
-    assert monitor.config.ask is not None
-    answer = asyncio.ensure_future(monitor.config.ask(Question("cp1", "Password:", is_secret=True)))
-    await until(lambda: bool(host.window.findChildren(QuestionDialog)))
-    assert host.window.findChildren(QuestionDialog)[0].origin.text().endswith("shop")
-    host.window.close()
-    assert await answer is None
 
 
 async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(host: WindowHost, program: Program) -> None:

@@ -9,13 +9,13 @@ from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.demo.embedded_gateway import embedded_gateway
-from helios_desktop.etcd.choices import SSH
+from helios_desktop.etcd.choices import ETCD
 from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.stored_login import StoredLogin
@@ -165,22 +165,6 @@ async def test_a_cluster_in_an_outage_can_be_opened(driver: DialogDriver) -> Non
     assert driver.dialog.answer is not None
 
 
-async def test_a_certificate_failure_offers_ssh_to_the_same_machines(driver: DialogDriver) -> None:
-    driver.fill("https://10.0.0.1:2379", ("", ""))
-    driver.dialog.accept()
-    driver.answer(
-        0,
-        CheckStep.CLIENT_CERTIFICATE,
-        Failure(Cause.TLS, "the server requires a client certificate", diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED),
-    )
-    await driver.end()
-    assert driver.dialog.accept_button.text() == "Connect"
-    assert driver.dialog.focusWidget() == driver.form.cert_file
-    user.scroll_and_click(driver.test.use_ssh)
-    assert driver.form.choice == SSH
-    assert driver.form.address.text() == "10.0.0.1"
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "act",
@@ -188,7 +172,7 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(driver: Dia
         lambda driver: driver.form.address.setText("localhost:8081"),
         lambda driver: driver.form.password.setText("x"),
         lambda driver: driver.form.ca_file.setText("x"),
-        lambda driver: driver.form.choose(SSH),
+        lambda driver: driver.form.choose(ETCD),
         lambda driver: user.click(driver.test.button),
         lambda driver: driver.dialog.reject(),
     ],

@@ -30,14 +30,14 @@ def summary_of(addresses: str, step: CheckStep, failure: Failure, cert_file: str
 
 
 def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
-    summary = summary_of("ssh://a,b,c", CheckStep.SSH_LOGIN, Failure(Cause.SSH_UNREACHABLE, "No route to host"))
+    summary = summary_of("etcd://a,b,c", CheckStep.ADDRESS, Failure(Cause.UNREACHABLE, "No route to host"))
     first, *others = summary.steps
     assert summary.title == "Ready to connect"
     assert first.mark == Outcome.NOTE
-    assert first.name == "Signed in over SSH"
+    assert first.name == "Port 2379 is open"
     assert first.end == "2 of 3 hosts"
-    assert first.note.startswith("a: SSH connection failed")
-    assert [row.name for row in others] == ["etcd found", "Status received", "Metrics received"]
+    assert first.note.startswith("a:2379: Member unreachable")
+    assert [row.name for row in others] == ["Status received", "Metrics received"]
 
 
 @pytest.mark.parametrize(

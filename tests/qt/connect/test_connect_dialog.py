@@ -15,7 +15,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.etcd.choices import ETCD, SSH
+from helios_desktop.etcd.choices import ETCD
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.stored_login import StoredLogin
 from helios_desktop.qt.connect.targets import make_config
@@ -407,18 +407,15 @@ def test_each_choice_has_only_its_own_fields(asked: Asked) -> None:
     assert asked.rows == ["address", "username", "password", "name"]
     user.scroll_and_click(form.choices.buttons[ETCD])
     assert asked.rows == ["address", *files, "name"]
-    user.scroll_and_click(form.choices.buttons[SSH])
-    assert asked.rows == ["address", "jump_host", "certificates", "name"]
-    form.certificates.setCurrentText("Files on this machine")
-    assert asked.rows == ["address", "jump_host", "certificates", *files, "name"]
 
 
 def test_tab_follows_the_rows_of_the_choice_and_ends_at_the_buttons(asked: Asked) -> None:
     dialog = asked.dialog
     form = asked.dialog.form
-    user.scroll_and_click(form.choices.buttons[SSH])
-    form.choices.buttons[SSH].setFocus()
-    for expected in (form.address, form.jump_host, form.certificates, form.name, form.more, dialog.test.button):
+    user.scroll_and_click(form.choices.buttons[ETCD])
+    form.choices.buttons[ETCD].setFocus()
+    files = [control for name in ("ca_file", "cert_file", "key_file") for control in form.rows[name].controls]
+    for expected in (form.address, *files, form.name, form.more, dialog.test.button):
         QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Tab)
         assert dialog.focusWidget() is expected
 
@@ -444,11 +441,7 @@ def test_what_was_entered_stays_in_view_if_the_new_choice_uses_it(asked: Asked) 
 async def test_fields_of_another_choice_do_not_count(asked: Asked) -> None:
     form = asked.dialog.form
     form.token.setText("abc")
-    form.ca_file.setText("missing.pem")
-    form.address.setText("ubuntu@cp1\ncp2")
-    form.jump_host.setText("-oProxyCommand=id")
-    assert await asked.is_open_with("jump_host", "not a jump host")
-    form.jump_host.setText("ada@bastion:2222")
+    form.address.setText("etcd://cp1\ncp2")
     form.metrics_port.setText("90900")
     assert await asked.is_open_with("metrics_port", "up to 65535")
     form.metrics_port.setText("9090")
@@ -461,18 +454,15 @@ async def test_fields_of_another_choice_do_not_count(asked: Asked) -> None:
     assert config.credentials.token == ""
     assert config.skips_verify is True
     assert config.metrics_port == 9090
-    assert saved.addresses == ("ssh://ubuntu@cp1", "ssh://cp2")
-    assert saved.ca_file == ""
-    assert make_config(saved, config.credentials).jump_hosts == config.jump_hosts != ()
+    assert saved.addresses == ("etcd://cp1", "cp2")
 
 
 def test_a_saved_cluster_opens_with_its_choice(qtbot: QtBot, host: FakeHost) -> None:
-    known = SavedCluster(id="p1", name="k8s", addresses=("ssh://ada@cp1", "cp2"), jump_host="bastion", ca_file="/ca")
+    known = SavedCluster(id="p1", name="k8s", addresses=("ssh://ada@cp1", "cp2"), ca_file="/ca")
     asked = Asked(qtbot, host, known)
     form = asked.dialog.form
-    assert form.choice == SSH
-    assert form.address.text() == "ada@cp1\nada@cp2"
-    assert form.read(known).jump_host == "bastion"
+    assert form.choice == ETCD
+    assert form.read(known).addresses == known.addresses
     assert form.read(known).ca_file == str(Path("/ca").absolute())
 
 

@@ -1,4 +1,4 @@
-"""Questions of SSH in the window: safe defaults, one at a time, and above other dialogs."""
+"""Password prompts in the window: safe defaults, one at a time, and above other dialogs."""
 
 import asyncio
 from collections.abc import Iterator
@@ -8,17 +8,14 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLineEdit, QWidget
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 from tests.support.qt import user
 from tests.support.waiting import until
 
-PASSWORD = Question("cp1", "[sudo] password for ada:", is_secret=True)
-HOST_KEY = Question("cp2", "<b>ED25519</b> key fingerprint is SHA256:abc.\nContinue?", is_secret=False)
+PASSWORD = Question("cp1", "Password for ada:")
+OTHER = Question("cp2", "Password for bob:")
 
 
 class Asking:
@@ -30,8 +27,8 @@ class Asking:
         self._questions = Questions(self.window)
 
     def ask(self, question: Question) -> asyncio.Future[str | None]:
-        """Start to ask for the cluster “shop”."""
-        return asyncio.ensure_future(self._questions.ask_for(ClusterConfig("shop", (), Credentials()))(question))
+        """Start to ask."""
+        return asyncio.ensure_future(self._questions.ask(question))
 
     def shown(self) -> list[QuestionDialog]:
         """Return the visible questions."""
@@ -52,19 +49,6 @@ def asking(qapp: QApplication) -> Iterator[Asking]:
     made.window.deleteLater()
 
 
-async def test_enter_cancels_a_new_host_key_and_only_its_button_accepts_it(asking: Asking) -> None:
-    first = asking.ask(HOST_KEY)
-    second = asking.ask(HOST_KEY)
-    dialog = await asking.dialog()
-    assert dialog.origin.text() == "To connect to cp2 of the cluster shop"
-    assert dialog.text.textFormat() is Qt.TextFormat.PlainText
-    assert dialog.text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
-    QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
-    assert await first is None
-    user.click((await asking.dialog()).accept_button)
-    assert await second == "yes"
-
-
 async def test_a_secret_is_hidden_and_never_empty(asking: Asking) -> None:
     answer = asking.ask(PASSWORD)
     dialog = await asking.dialog()
@@ -78,7 +62,7 @@ async def test_a_secret_is_hidden_and_never_empty(asking: Asking) -> None:
 
 async def test_a_withdrawn_question_makes_room_for_the_next(asking: Asking) -> None:
     withdrawn = asking.ask(PASSWORD)
-    waiting = asking.ask(HOST_KEY)
+    waiting = asking.ask(OTHER)
     await asking.dialog()
     withdrawn.cancel()
     await asyncio.wait({withdrawn})
@@ -92,23 +76,17 @@ async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking
     below = ModalDialog("Connect", asking.window)
     below.finished.connect(below.deleteLater)
     below.open()
-    answer = asking.ask(HOST_KEY)
+    answer = asking.ask(OTHER)
     dialog = await asking.dialog()
     assert dialog.parentWidget() is below
     below.reject()
     await until(lambda: asking.window.findChildren(ModalDialog) == [dialog])
     assert QApplication.activeModalWidget() is dialog
+    dialog.secret.setText("hunter2")
     user.click(dialog.accept_button)
-    assert await answer == "yes"
+    assert await answer == "hunter2"
 
 
 async def test_a_closed_window_asks_nothing(asking: Asking) -> None:
     asking.window.close()
     assert await asking.ask(PASSWORD) is None
-
-
-def test_a_cluster_that_is_named_after_its_test_shares_its_answers(qapp: QApplication) -> None:
-    questions = Questions(QWidget())
-    addresses = parse_addresses("ssh://cp1")
-    tested, named = (questions.ask_for(ClusterConfig(name, addresses, Credentials())) for name in ("cp1", "shop"))
-    assert tested is named

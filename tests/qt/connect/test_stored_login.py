@@ -20,7 +20,6 @@ from helios_desktop.qt.connect.targets import unsaved_cluster
         ("http://a:1", Tls(), ["a"]),
         ("https://a:1", Tls(skips_verify=True), ["a"]),
         ("http://a:2379", Tls(server_name="b"), ["a"]),
-        ("ssh://a/b:2379", Tls(), ["b via a"]),
     ],
 )
 def test_hosts_that_need_approval(addresses: str, tls: Tls, hosts: list[str]) -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 from pathlib import Path
@@ -106,6 +107,20 @@ async def test_blind_cluster_is_named_only_to_those_who_can_watch(orders: Cluste
         assert "billing" not in (await get(gateway, Host="evil.example", Authorization=viewer))[1]
         assert await get(gateway, "/readyz?exclude=recording&exclude=observing") == (200, "ready")
         assert (await get(gateway, "/readyz?exclude=recording"))[0] == 503
+
+
+@pytest.mark.parametrize(("address", "reason"), [("ssh://cp1", "SSH access was removed"), ("etcd://cp1", "[etcd]")])
+async def test_unsupported_cluster_is_reported(
+    orders: ClusterConfig, tmp_path: Path, caplog: pytest.LogCaptureFixture, address: str, reason: str
+) -> None:
+    unsupported = ClusterConfig("k8s", (parse_address(address),), Credentials(), is_unattended=True)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setitem(sys.modules, "grpclib", None)
+        async with serving(tmp_path, orders, unsupported) as gateway:
+            body = await only_problem(gateway, reason)
+
+    assert body.startswith("k8s: Not observing")
+    assert reason in caplog.text
 
 
 async def test_cluster_whose_members_are_all_down_is_observed(nodes: SimulatedCluster, tmp_path: Path) -> None:

@@ -26,8 +26,8 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.source import SessionOptions
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.responses import METRICS, STATUS
-from helios_desktop.etcd.live.routes.choice import open_route
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.session import EtcdSession
@@ -139,13 +139,11 @@ class FakeMember:
 @asynccontextmanager
 async def client_of(endpoint: Endpoint) -> AsyncIterator[EtcdClient]:
     """Yield a client, and close it."""
-    route = open_route(endpoint)
-    client = EtcdClient(endpoint, route)
+    client = EtcdClient(endpoint, Connector(endpoint))
     try:
         yield client
     finally:
         await client.close()
-        await route.close()
 
 
 class Watched:

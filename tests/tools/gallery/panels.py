@@ -122,7 +122,7 @@ async def _threshold(stage: Stage) -> QWidget:
 
 def _asked(question: Question) -> Find:
     async def find(stage: Stage) -> QWidget:
-        QuestionDialog(stage.window, "shop-prod", question).open()
+        QuestionDialog(stage.window, question).open()
         return await stage.find(QuestionDialog)
 
     return find
@@ -194,9 +194,8 @@ def _tested(known: SavedCluster, step: CheckStep, failure: Failure) -> Callable[
 
     async def show(stage: Stage) -> QWidget:
         dialog = ConnectDialog(stage.host.saved_clusters, stage.window, Tasks(), known=known, run_check=run_check)
-        if not known.jump_host:
-            dialog.form.username.setText("ada")
-            dialog.form.password.setText("hush")
+        dialog.form.username.setText("ada")
+        dialog.form.password.setText("hush")
         dialog.show()
         dialog.test.button.click()
         await until(lambda: not dialog.test.is_running)
@@ -211,15 +210,7 @@ async def _export(stage: Stage) -> QWidget:
     return dialog
 
 
-_HOST_KEY: Final = Question(
-    "cp2",
-    "The authenticity of host 'cp2 (10.0.0.2)' can't be established.\n"
-    "ED25519 key fingerprint is SHA256:7hWk0cV1sQxRZ3mJb8uYt5nEo2LfPaD9gHiK4wXyT6M.\n"
-    "Are you sure you want to continue connecting?",
-    is_secret=False,
-)
-_SUDO: Final = Question("cp1", "Password for sudo on cp1:", is_secret=True)
-_OVER_SSH: Final = SavedCluster(id="", name="k8s-prod", addresses=("ssh://ubuntu@cp-1", "cp-2"), jump_host="bastion")
+_PASSWORD: Final = Question("shop-prod", "Password for ada:")
 _ETCD: Final = SavedCluster(id="", name="k8s-prod", addresses=("https://10.0.12.214:2379",))
 
 
@@ -266,12 +257,10 @@ SHOWN: Final = (
                     diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED,
                 ),
             ),
-            "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Failure(Cause.SSH_UNREACHABLE, "No route to host")),
         }.items()
     ),
     Panel(DIALOGS, "Opening the recording", ProgressDialog, _reading, frozenset({"empty"})),
-    Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
-    Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
+    Panel(DIALOGS, "Password", QuestionDialog, _asked(_PASSWORD), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),

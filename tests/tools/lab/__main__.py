@@ -11,7 +11,6 @@ from tests.replays.lab.replay import SUFFIX, keep, read_run
 from tests.replays.lab.table import course, result_of, table
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.cluster import FAULT_S, find_program, has_prometheus
-from tests.tools.lab.machines import LAYOUTS
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.lab.slowed import slowdown_of
 
@@ -21,7 +20,6 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("faults", nargs="*", metavar="FAULT", help=f"by default all: {', '.join(FAULTS)}")
     parser.add_argument("--jobs", type=int, default=4, metavar="N", help="faults at a time (default: 4)")
     parser.add_argument("--fault-s", type=float, default=FAULT_S, metavar="S", help=f"of a fault (default: {FAULT_S})")
-    parser.add_argument("--ssh", choices=LAYOUTS, help="connect over SSH to one node, which has this layout")
     parser.add_argument("--course", action="store_true", help="also print each run in order of time")
     folders = parser.add_mutually_exclusive_group()
     folders.add_argument("--out", type=Path, metavar="DIR", help="for the runs (default: a new folder in build/lab)")
@@ -33,11 +31,11 @@ def _arguments() -> argparse.Namespace:
     return arguments
 
 
-def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float, layout: str) -> None:
-    require_programs(over_ssh=bool(layout))
+def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float) -> None:
+    require_programs()
     if used := [name for name in names if (folder / name).exists()]:
         sys.exit(f"{folder / used[0]} exists already. Delete it, or choose another --out.")
-    if not has_prometheus() and not layout:
+    if not has_prometheus():
         print("Prometheus is left out: it is not installed, or PROMETHEUS_RULES is not set.", file=sys.stderr)
     print(f"The runs are written to {folder}", file=sys.stderr)
 
@@ -45,7 +43,7 @@ def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float, layo
         if missing := [program for program in FAULTS[name].needs if not find_program(program)]:
             print(f"{name}: skipped, because it needs {', '.join(missing)}", file=sys.stderr)
         else:
-            error = run_isolated("tests.tools.lab.run", folder / name, name, fault_s, layout)
+            error = run_isolated("tests.tools.lab.run", folder / name, name, fault_s)
             print(f"{name}: {error or 'done'}", file=sys.stderr)
 
     with ThreadPoolExecutor(jobs) as pool:
@@ -59,7 +57,7 @@ def main() -> int:
     folder = arguments.judge or arguments.keep
     if folder is None:
         folder = arguments.out or Path("build/lab", time.strftime("%Y%m%d-%H%M%S"))
-        _run_all(names, folder, arguments.jobs, arguments.fault_s, arguments.ssh or "")
+        _run_all(names, folder, arguments.jobs, arguments.fault_s)
     paths = [path for name in names for path in (folder / name, folder / f"{name}{SUFFIX}") if path.exists()]
     results = []
     for path in paths:

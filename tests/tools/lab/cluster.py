@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Coroutine, Iterable, Sequence
-from datetime import UTC, datetime
+from datetime import datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -20,8 +20,7 @@ import aiohttp
 import trustme
 
 from tests.support.programs import find_server
-from tests.tools.lab.machines import Laptop, Layout, Server
-from tests.tools.lab.network import BRIDGE, LAPTOP, MONITOR, PRIVATE, add_bridge, add_host, address_of, firewall, shell
+from tests.tools.lab.network import BRIDGE, MONITOR, PRIVATE, add_bridge, add_host, address_of, firewall, shell
 from tests.tools.lab.slowed import SLOWDOWN_VARIABLE
 
 PKI: Final = PRIVATE / "pki"
@@ -61,8 +60,6 @@ class Member:
     """An etcd member in a network namespace of its own. Its disk is in memory."""
 
     process: subprocess.Popen[bytes]
-    node: Server
-    """Its machine, if the lab has a layout. etcd shares only its network, as in a container."""
 
     def __init__(self, lab: "Lab", number: int) -> None:
         self.lab = lab
@@ -89,41 +86,11 @@ class Member:
         if lab.has_tls:
             issue(lab.authority, self.name, self.ip, lab.certificates_expire)
             issue(lab.authority, f"{self.name}-peer", self.ip)
-        if lab.layout:
-            self.node = Server(self.name, self.name, lab.laptop)
-            self._install(lab.layout)
-
-    def _install(self, layout: Layout) -> None:
-        """Put the files of a distribution on its node, where only root can read them."""
-        client = self.lab.authority.issue_cert(self.name, common_name=layout.client)
-        for name, content in (
-            (f"{layout.ca}.crt", self.lab.authority.cert_pem),
-            (f"{layout.client}.crt", client.cert_chain_pems[0]),
-            (f"{layout.client}.key", client.private_key_pem),
-        ):
-            self.node.write(f"{layout.folder}/{name}", content.bytes().decode(), 0o600)
-        self.node.path(layout.folder).chmod(0o700)
-        pod_log = f"/var/log/pods/kube-system_etcd-{self.name}_0/etcd/0.log"
-        self.node.write(pod_log, "", 0o640)
-        self.lab.background(self._copy_log(pod_log))
-
-    async def _copy_log(self, pod_log: str) -> None:
-        """Write its log to the node, as a container runtime does."""
-        with (self.lab.folder / f"{self.name}.log").open("a+") as log:
-            rest = ""
-            while True:
-                *lines, rest = (rest + log.read()).split("\n")
-                now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-                self.node.append(pod_log, "".join(f"{now} stderr F {line}\n" for line in lines))
-                await asyncio.sleep(0.1)
 
     def _listeners(self) -> list[str]:
         loopback = self.url.replace(self.ip, "127.0.0.1")
-        if self.lab.layout:
-            flags = [f"--listen-client-urls={loopback},{self.url}", "--listen-metrics-urls=http://127.0.0.1:2381"]
-        else:
-            flags = [f"--listen-client-urls={self.url}", f"--listen-metrics-urls=http://{self.ip}:2381"]
-            flags.append("--metrics=extensive")
+        flags = [f"--listen-client-urls={self.url}", f"--listen-metrics-urls=http://{self.ip}:2381"]
+        flags.append("--metrics=extensive")
         if self.lab.is_grpc_only:
             flags.append(f"--listen-client-http-urls={loopback.replace(':2379', ':2382')},{self.json_url}")
         return flags
@@ -147,7 +114,6 @@ class Member:
             f"--initial-advertise-peer-urls={self.advertised_peer_url}",
             f"--initial-cluster={self.lab.initial_cluster()}",
             f"--initial-cluster-state={state}",
-            *(self.lab.layout.flags if self.lab.layout else ()),
             *self.lab.flags,
             *flags,
         ]
@@ -172,30 +138,23 @@ class Member:
         await self.stop(signal.SIGKILL)
 
     async def power_off(self) -> None:
-        """End its process, and those of its node, so that their connections are not even closed."""
+        """End its process, so that its connections are not even closed."""
         firewall(self.name, ["drop"], ["drop"])
-        if self.lab.layout:
-            self.node.power_off()
         await self.kill()
 
     def power_on(self) -> None:
         """Undo `power_off`."""
         firewall(self.name)
-        if self.lab.layout:
-            self.node.power_on()
         self.start()
 
 
 class Lab:
     """One run. Everything is written to `folder`, the truth to `truth.jsonl`. A fault lasts for `fault_s`.
 
-    A fault sets the attributes up to `probe_period_s` before it calls `build`. With a `layout`, each member has a
-    node, and the product runs on `laptop` and connects over SSH.
+    A fault sets the attributes up to `probe_period_s` before it calls `build`.
     """
 
-    laptop: Laptop
-
-    def __init__(self, folder: Path, http: aiohttp.ClientSession, layout: Layout | None) -> None:
+    def __init__(self, folder: Path, http: aiohttp.ClientSession) -> None:
         self.program = find_program("etcd")
         self.wrapper: Sequence[str] = ()
         """The command that starts etcd, if it is not started directly."""
@@ -203,14 +162,13 @@ class Lab:
         self.threads = 1
         self.has_ext4 = False
         self.has_cloud_disks = False
-        self.has_tls = layout is not None
-        self.is_grpc_only = layout is not None and layout.is_grpc_only
+        self.has_tls = False
+        self.is_grpc_only = False
         self.certificates_expire: datetime | None = None
         self.probe_period_s: float | None = PROBE_PERIOD_S
         """None for a cluster without writes."""
         self.folder = folder
         self.fault_s: float = FAULT_S
-        self.layout = layout
         self.http = http
         self.authority = trustme.CA()
         self.members: list[Member] = []
@@ -225,9 +183,6 @@ class Lab:
         issue(self.authority, "client", address_of(MONITOR))
         self.tls = ssl.create_default_context(cafile=PKI / "ca.crt")
         self.tls.load_cert_chain(PKI / "client.crt", PKI / "client.key")
-        if layout:
-            self.laptop = Laptop(folder)
-            self.jump = Server("jump", MONITOR, self.laptop)
 
     # The truth
 
@@ -277,7 +232,7 @@ class Lab:
         self.members = self.members or [Member(self, number) for number in range(1, size + 1)]
         for member in self.members:
             member.start(state="new")
-        if has_prometheus() and not self.layout:  # a node serves its metrics only on loopback
+        if has_prometheus():
             self._start_prometheus()
         for member in self.members:
             await self.wait_for_writes(member)
@@ -289,11 +244,8 @@ class Lab:
         """Start the product with one address, and let it see a calm cluster. Returns the members, the leader first."""
         name = ".config/helios-desktop/settings.toml"
         settings = f"[alerts]\ncommand = \"tee -a '{self.folder}/alerts.json'\"\n"
-        if self.layout:
-            self.laptop.write_own(name, settings)
-        else:
-            (PRIVATE / name).parent.mkdir(parents=True)
-            (PRIVATE / name).write_text(settings)
+        (PRIVATE / name).parent.mkdir(parents=True)
+        (PRIVATE / name).write_text(settings)
         recorder = self._record(self.members[0], "product", "--notify")
         while "connected; recording" not in (self.folder / "product.log").read_text():
             if recorder.poll() is not None:
@@ -329,15 +281,10 @@ class Lab:
         slowdown = os.environ.get(SLOWDOWN_VARIABLE)
         program = ["tests.tools.lab.slowed", slowdown] if slowdown else ["helios_desktop"]
         command = [sys.executable, "-m", *program, "record", f"--out={self.folder}/{name}.helios", *options]
-        if self.layout:
-            host = LAPTOP
-            command = self.laptop.as_user([*command, f"ssh://{member}"])
-        else:
-            host = MONITOR
-            command = [*command, f"etcd://{member.ip}:2379"]
-            if self.has_tls:
-                command += [f"--cacert={PKI}/ca.crt", f"--cert={PKI}/client.crt", f"--key={PKI}/client.key"]
-        self.recorders.append(self.spawn(host, command, f"{name}.log"))
+        command.append(f"etcd://{member.ip}:2379")
+        if self.has_tls:
+            command += [f"--cacert={PKI}/ca.crt", f"--cert={PKI}/client.crt", f"--key={PKI}/client.key"]
+        self.recorders.append(self.spawn(MONITOR, command, f"{name}.log"))
         return self.recorders[-1]
 
     def _start_prometheus(self) -> None:

@@ -44,21 +44,17 @@ class Expected:
 
 @dataclass(frozen=True)
 class Fault:
-    """A script that builds a cluster, breaks it, and mostly repairs it. `needs` has names for `find_program`.
-
-    layout: if it can only be seen over SSH, the layout that it has by default
-    """
+    """A script that builds a cluster, breaks it, and mostly repairs it. `needs` has names for `find_program`."""
 
     name: str
     script: Script
     expected: Expected
     needs: tuple[str, ...]
-    layout: str = ""
 
 
-def fault(expected: Expected, needs: tuple[str, ...] = (), layout: str = "") -> Callable[[Script], Fault]:
+def fault(expected: Expected, needs: tuple[str, ...] = ()) -> Callable[[Script], Fault]:
     """Make a fault of a script. Its name is that of the function, with `-` for `_`."""
-    return lambda script: Fault(script.__name__.replace("_", "-"), script, expected, needs, layout)
+    return lambda script: Fault(script.__name__.replace("_", "-"), script, expected, needs)
 
 
 EFFECTS: Final = frozenset(

@@ -10,13 +10,7 @@ PRIVATE: Final = Path("/run/lab")
 NET: Final = "10.77.0"
 BRIDGE: Final = f"{NET}.1"
 MONITOR: Final = "monitor"
-"""The host of the product and of Prometheus. The probe is on the bridge, so their faults do not affect it.
-
-Over SSH it is the jump host, and the product runs on `LAPTOP`.
-"""
-LAPTOP: Final = "laptop"
-JUMP_ADDRESS: Final = "10.78.0.1"
-"""The only address that the laptop reaches."""
+"""The host of the product and of Prometheus. The probe is on the bridge, so their faults do not affect it."""
 
 
 def shell(command: str, text: str = "") -> None:
@@ -39,13 +33,6 @@ def add_host(host: str) -> None:
     shell(f"""ip netns add {host}; ip link add v{host} type veth peer name eth0 netns {host}
         ip link set v{host} master br0 up; ip -n {host} addr add {address_of(host)}/24 dev eth0
         ip -n {host} link set eth0 up; ip -n {host} link set lo up""")
-
-
-def add_laptop() -> None:
-    shell(f"""ip netns add {LAPTOP}; ip -n {MONITOR} link add eth1 type veth peer name eth0 netns {LAPTOP}
-        ip -n {MONITOR} addr add {JUMP_ADDRESS}/24 dev eth1; ip -n {MONITOR} link set eth1 up
-        ip -n {LAPTOP} addr add 10.78.0.2/24 dev eth0; ip -n {LAPTOP} link set eth0 up
-        ip -n {LAPTOP} link set lo up""")
 
 
 def firewall(host: str, incoming: Iterable[str] = (), outgoing: Iterable[str] = ()) -> None:

@@ -10,10 +10,8 @@ from typing import Final, TypeVar
 
 import aiohttp
 
-from tests.tools.lab import machines
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.cluster import MAX_RUN_S, Lab, find_program
-from tests.tools.lab.machines import LAYOUTS, Layout
 from tests.tools.lab.network import PRIVATE, shell
 
 PROGRAMS: Final = ("etcd", "unshare", "ip", "nft")
@@ -22,14 +20,12 @@ _ISOLATED: Final = "LAB_IS_ISOLATED"
 _Result = TypeVar("_Result")
 
 
-def require_programs(*, over_ssh: bool) -> None:
+def require_programs() -> None:
     """Exit with a message unless the lab can run here."""
     if sys.platform != "linux" or os.geteuid() != 0:
         sys.exit("The lab makes network namespaces and mounts. Run it as root, on Linux.")
     if missing := [program for program in PROGRAMS if not find_program(program)]:
         sys.exit(f"The lab needs {', '.join(missing)}. See docs/contributing/labs.md.")
-    if over_ssh and (missing := [program for program in machines.PROGRAMS if not find_program(program)]):
-        sys.exit(f"The lab needs {', '.join(missing)}. Install openssh-server, openssh-client, sudo and openssl.")
 
 
 def is_isolated() -> bool:
@@ -49,12 +45,12 @@ def run_isolated(module: str, folder: Path, *arguments: object) -> str:
     return (log.read_text().strip().rpartition("\n")[2] or f"exit code {code}") if code else ""
 
 
-def run_script(script: Callable[[Lab], Awaitable[_Result]], folder: Path, layout: Layout | None) -> _Result:
+def run_script(script: Callable[[Lab], Awaitable[_Result]], folder: Path) -> _Result:
     """Run a script with a new lab, which writes to `folder`."""
 
     async def run() -> _Result:
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
-            lab = Lab(folder, http, layout)
+            lab = Lab(folder, http)
             try:
                 result = await script(lab)
             finally:
@@ -69,14 +65,14 @@ def run_script(script: Callable[[Lab], Awaitable[_Result]], folder: Path, layout
     return asyncio.run(run())
 
 
-def _run_fault(folder: str, name: str, fault_s: str, layout: str) -> None:
+def _run_fault(folder: str, name: str, fault_s: str) -> None:
     async def script(lab: Lab) -> None:
         lab.fault_s = float(fault_s)
         lab.note("fault", name=name)
         async with asyncio.timeout(MAX_RUN_S + lab.fault_s):
             await FAULTS[name].script(lab)
 
-    run_script(script, Path(folder), LAYOUTS.get(layout or FAULTS[name].layout))
+    run_script(script, Path(folder))
 
 
 if __name__ == "__main__":

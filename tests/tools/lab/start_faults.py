@@ -1,4 +1,4 @@
-"""Members that do not start. Only their logs show why, so these faults are watched over SSH."""
+"""Members that do not start."""
 
 import shutil
 from asyncio import sleep
@@ -8,7 +8,6 @@ from typing import Final
 from tests.tools.lab.cluster import Lab, Member, issue
 from tests.tools.lab.declaration import Expected, fault
 from tests.tools.lab.faults import GONE, supervise
-from tests.tools.lab.machines import PROGRAMS
 
 _MARK: Final = b"a value to damage"
 
@@ -19,7 +18,7 @@ def _replace_in_wal(member: Member, old: bytes, new: bytes) -> None:
         wal.write(new)
 
 
-@fault(Expected(("damaged_wal",), side_effects=GONE, within_s=15), PROGRAMS, "kubeadm")
+@fault(Expected(("damaged_wal",), side_effects=GONE, within_s=15))
 async def damaged_wal(lab: Lab) -> None:
     await lab.build()
     await lab.put(lab.members[0], "mark", _MARK)
@@ -33,7 +32,7 @@ async def damaged_wal(lab: Lab) -> None:
     await lab.repaired("its WAL is restored")
 
 
-@fault(Expected(("stopped",), ("unreachable",)), PROGRAMS, "kubeadm")
+@fault(Expected(("stopped",), ("unreachable",)))
 async def killed_after_repaired_wal(lab: Lab) -> None:
     """The end of its log still has the fatal error of an earlier start."""
     await lab.build()
@@ -57,7 +56,7 @@ async def killed_after_repaired_wal(lab: Lab) -> None:
     await lab.repaired("it starts")
 
 
-@fault(Expected(("emptied_folder",), side_effects=GONE, within_s=15), PROGRAMS, "kubeadm")
+@fault(Expected(("emptied_folder",), side_effects=GONE, within_s=15))
 async def emptied_folder(lab: Lab) -> None:
     await lab.build()
     leader, member, _ = await lab.watch()
@@ -68,8 +67,9 @@ async def emptied_folder(lab: Lab) -> None:
     await lab.hold(leader)
 
 
-@fault(Expected(("rejected_certificate",), side_effects=(*GONE, "not_ready"), within_s=30), PROGRAMS, "kubeadm")
+@fault(Expected(("rejected_certificate",), side_effects=(*GONE, "not_ready"), within_s=30))
 async def expired_peer_certificate(lab: Lab) -> None:
+    lab.has_tls = True
     await lab.build()
     leader, member, _ = await lab.watch()
     lab.begin(f"{member} is restarted with a peer certificate that has expired", [member])

@@ -62,7 +62,7 @@ def simulate(seed: int, count: int, nodes: int | None, dialect: str | None, *, v
 @click.option("--jobs", default=3, show_default=True, help="Sequences at a time.")
 def record(folder: Path, *, seed: int, count: int, jobs: int) -> None:
     """Record sequences on real etcd, without judging them. As root."""
-    require_programs(over_ssh=False)
+    require_programs()
 
     def run(number: int) -> bool:
         path = folder / f"etcd-{number}"

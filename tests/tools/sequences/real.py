@@ -93,4 +93,4 @@ def read_folder(folder: Path) -> Recording:
 
 
 if __name__ == "__main__":
-    run_script(partial(_script, int(sys.argv[2])), Path(sys.argv[1]), None)
+    run_script(partial(_script, int(sys.argv[2])), Path(sys.argv[1]))

@@ -283,7 +283,7 @@ class Evidence:
     def is_connecting(self, node: str | None = None) -> bool:
         """Return whether the monitor's first attempt to connect to a member may still be pending.
 
-        A login with SSH can take many seconds, and other members are only tried after the second status of the first
+        Connecting can take many seconds, and other members are only tried after the second status of the first
         member. Always False without `Capabilities.lists_servers`.
 
         Args:

@@ -57,7 +57,7 @@ class Adviser:
             "whether a node that is not watched has failed, and when."
         )
 
-    def missing_metrics(self, _observer: ObserverState, /) -> str:
+    def missing_metrics(self) -> str:
         """Return advice for the user about a server that sends a status, but no measurements; "" if there is none."""
         return ""
 

@@ -17,11 +17,10 @@ OTHER_PORTS: Final[set[int]] = set()
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")
-_SSH_HOST: Final = re.compile(r"\w[\w.-]{0,252}", re.ASCII)
-_SSH_USER: Final = re.compile(r"(\w[\w.@-]{0,99})?", re.ASCII)
-_SSH_LOCATION: Final = re.compile(r"(?:\[([^]]*)\]|([^:]*))(?::([0-9]{1,5}))?")
-_INVALID_SSH: Final = "This is not an SSH address: enter ssh://[user@]host[:port], like ssh://admin@cp1."
-_INVALID_JUMP_HOST: Final = "This is not a jump host: enter [user@]host[:port], like admin@bastion."
+_SSH_ADDRESS: Final = re.compile(
+    r"(?:(?P<user>[\w.@-]*)@)?(?P<host>\w[\w.-]*|\[[\w:.-]+\])(?::(?P<port>\d{1,5}))?(?P<path>/[\w.:\[\]-]+)?/*",
+    re.ASCII,
+)
 WILDCARD_HOSTS: Final = frozenset({"0.0.0.0", "::"})  # noqa: S104 - nothing listens here
 """A server can listen on these, but they name no machine."""
 MAX_PORT: Final = 65535
@@ -37,19 +36,13 @@ class Address:
 
     Attributes:
         scheme: The transport. `ws://` and the schemes of sources are mapped to "http" or "https".
-        host: A name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`. With SSH, it
-            can be an alias from ssh's configuration.
-        port: The TCP port. With SSH, 0 leaves the choice to ssh's configuration.
-        path: The prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none. With
-            SSH, "" for the server on `host`, or `/host:port` for a server that is reached from there.
+        host: A name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`.
+        port: The TCP port. 0 for an `ssh://` address without one.
+        path: The prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none.
         source: The `Source.name` of the kind of server.
-        user: The account for SSH, "" for the one that `ssh` chooses.
+        user: The account in an `ssh://` address; otherwise "".
         is_socket: The host is the path of a unix socket, and the port is 0.
         is_plain: The user wrote `http://`, so TLS stays off even if there are certificates.
-
-    Raises:
-        AddressError: An SSH address is invalid. No part is allowed to be an option of `ssh` or mean anything to a
-            shell.
     """
 
     scheme: Scheme
@@ -61,16 +54,6 @@ class Address:
     is_socket: bool = False
     is_plain: bool = field(default=False, compare=False)
 
-    def __post_init__(self) -> None:
-        if not self.is_ssh:
-            return
-        if not (is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= MAX_PORT):
-            raise AddressError(_INVALID_SSH)
-        if self.path:
-            _host, target_port = self.ssh_target
-            if not (self.path.startswith("/") and target_port):
-                raise AddressError(_INVALID_SSH)
-
     @property
     def is_helios(self) -> bool:
         """Return whether the server is a Helios gateway, or a recorder."""
@@ -78,20 +61,12 @@ class Address:
 
     @property
     def is_ssh(self) -> bool:
-        """Return whether the server is reached by logging in to a machine."""
+        """Return whether this is an `ssh://` address from 0.8.0 or earlier, which can no longer be connected to."""
         return self.scheme == "ssh"
 
     @property
-    def ssh_target(self) -> tuple[str, int]:
-        """The host and port of the server to reach from the SSH host; ("", 0) if the address names no such server.
-
-        For `ssh://bastion/10.0.0.1:2379`, this is ("10.0.0.1", 2379).
-        """
-        return _split_ssh_location(self.path[1:]) if self.path else ("", 0)
-
-    @property
     def host_and_port(self) -> str:
-        """Return `localhost:8080` or `[::1]:8080`; only the host if SSH chooses the port; the path of a socket."""
+        """Return `localhost:8080` or `[::1]:8080`; only the host if there is no port; the path of a socket."""
         if self.is_socket:
             return self.host
         host = f"[{self.host}]" if ":" in self.host else self.host
@@ -194,58 +169,21 @@ def _is_host(host: str) -> bool:
     return not has_zone or _HOST_NAME.fullmatch(zone) is not None
 
 
-def is_ssh_host(host: str) -> bool:
-    """Return whether a host name or IP address is safe to pass to `ssh`.
-
-    `ssh` puts it into the shell commands of its configuration, and expands `%`.
-    """
-    return ("%" not in host and _is_host(host)) if ":" in host else _SSH_HOST.fullmatch(host) is not None
-
-
-def _split_ssh_location(text: str) -> tuple[str, int]:
-    match = _SSH_LOCATION.fullmatch(text)
-    if match is None:
-        raise AddressError(_INVALID_SSH)
-
-    bracketed_host, plain_host, port = match.groups(default="")
-    host = bracketed_host or plain_host
-    if not is_ssh_host(host) or (port and not 0 < int(port) <= MAX_PORT):
-        raise AddressError(_INVALID_SSH)
-    return host, int(port or 0)
-
-
-def ssh_address(text: str, source: str = HELIOS_SOURCE) -> Address:
-    """Parse an SSH address without its scheme.
+def ssh_address(text: str, source: str) -> Address:
+    """Parse a legacy SSH address, so that its saved cluster and history can still be identified.
 
     Args:
-        text: `[user@]host[:port][/host:port]`: the machine to log in to, and optionally a server to reach from there.
+        text: `[user@]host[:port][/host:port]`, without the scheme.
         source: The `Source.name` of the kind of server.
 
     Raises:
         AddressError: The text is invalid, or contains a password.
     """
-    user, _at, location = text.rpartition("@")
-    if ":" in user:
-        raise AddressError("An address must not contain a password: remove it. You are asked if SSH needs one.")
-    location, slash, target = location.rstrip("/").partition("/")
-    return Address("ssh", *_split_ssh_location(location), slash + target, source, user)
-
-
-def parse_jump_hosts(text: str) -> tuple[Address, ...]:
-    """Parse the value of `ssh -J`: `[user@]host[:port]`, several with commas, or "" for none. Raises `AddressError`."""
-    parts = text.split(",") if text.strip() else []
-    try:
-        hosts = tuple(ssh_address(part.strip().removeprefix("ssh://")) for part in parts)
-    except AddressError:
-        raise AddressError(_INVALID_JUMP_HOST) from None
-    if any(host.path for host in hosts):
-        raise AddressError(_INVALID_JUMP_HOST)
-    return hosts
-
-
-def jump_hosts_text(hosts: Sequence[Address]) -> str:
-    """Return the value of `ssh -J` for these hosts."""
-    return ",".join(str(host).removeprefix("ssh://") for host in hosts)
+    match = _SSH_ADDRESS.fullmatch(text)
+    if match is None:
+        raise AddressError(_INVALID)
+    user, host, port, path = match.groups(default="")
+    return Address("ssh", host.strip("[]"), int(port or 0), path, source=source, user=user)
 
 
 def split_location(text: str) -> tuple[str, int | None, str]:
@@ -264,10 +202,7 @@ def split_location(text: str) -> tuple[str, int | None, str]:
     except ValueError:
         raise AddressError(_INVALID) from None
     if has_user:
-        raise AddressError(
-            "An address must not contain a username or password: remove everything up to the “@”. "
-            "To log in with SSH, begin it with ssh://."
-        )
+        raise AddressError("An address must not contain a username or password: remove everything up to the “@”.")
     if parts.query or parts.fragment:
         raise AddressError("An address must not contain a query: remove everything from “?” or “#” on.")
     host = (parts.hostname or "").replace("%25", "%")  # the separator of a zone is escaped in a URL (RFC 6874)

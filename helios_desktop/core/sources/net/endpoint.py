@@ -10,21 +10,19 @@ from helios_desktop.core.sources.net.tls import Tls
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """What must be asked of the user before a connection can be made.
+    """A prompt for a missing password.
 
     Attributes:
-        host: The machine that the question is about.
-        text: The prompt of the program that asks, without control characters. It can have several lines.
-        is_secret: The answer is a password or passphrase. Otherwise it is a confirmation, and the answer is "yes".
+        host: The name or address of the cluster.
+        text: The prompt, such as "Password for ada:".
     """
 
     host: str
     text: str
-    is_secret: bool
 
 
 Ask = Callable[[Question], Awaitable[str | None]]
-"""Returns the answer, or None if the user declines. If it is cancelled, the question is withdrawn."""
+"""Returns the password, or None if the user declines. If it is cancelled, the question is withdrawn."""
 
 
 @dataclass(frozen=True)
@@ -39,9 +37,6 @@ class Endpoint:
         opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
         login_path: A URL path to try before the known login paths; "" for none.
         metrics_port: Where the server has its metrics, 0 to try the usual ports.
-        ask: Prompts the user, as for an SSH password. None if there is no user to ask, as in a service.
-        cluster: The addresses that the user gave. Endpoints with the same ones share SSH logins and answers.
-        jump_hosts: The hosts that SSH connects through, in order; empty to use ssh's configuration.
     """
 
     address: Address
@@ -51,9 +46,6 @@ class Endpoint:
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     login_path: str = ""
     metrics_port: int = 0
-    ask: Ask | None = None
-    cluster: tuple[Address, ...] = ()
-    jump_hosts: tuple[Address, ...] = ()
 
     @property
     def may_send_secrets(self) -> bool:

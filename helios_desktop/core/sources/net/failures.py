@@ -83,6 +83,9 @@ MESSAGES: Final = {
         "This is not a Helios {server}",
         "Check the scheme, the port and the path of the address.",
     ),
+    Cause.UNSUPPORTED: Texts(
+        "This installation cannot connect to the address", "Install the missing extra, or use another kind of address."
+    ),
     Cause.OTHER_CLUSTER: Texts(
         "Not watched",
         "Add the address of a running {server}.",
@@ -229,8 +232,6 @@ NEXT_STEPS: Final = {
 }
 """These steps replace the general advice for the cause."""
 
-EXPIRED_IN_CLUSTER: Final = frozenset({Diagnosis.SERVER_CERTIFICATE_EXPIRED, Diagnosis.NODE_CERTIFICATE_EXPIRED})
-"""Unlike other TLS failures, these are faults of the cluster, and not of this machine's settings."""
 
 TOO_MANY_REQUESTS: Final = 429
 

@@ -53,7 +53,7 @@ def proxy_of(address: Address) -> Proxy | None:
 
     Raises `CallError` if the URL is invalid, or the proxy is of a kind that is not supported.
     """
-    if address.is_loopback or address.is_ssh:
+    if address.is_loopback:
         return None
     variable, text = PROXY_FINDERS.get(address.source, _find_as_curl)(address)
     if not text:

@@ -34,11 +34,7 @@ _REJECTIONS: Final = frozenset(
         Cause.LOGIN_EXPIRED,
         Cause.REVOKED,
         Cause.UPDATE_NEEDED,
-        Cause.SSH_DENIED,
-        Cause.SSH_HOST_KEY,
-        Cause.SSH_CANCELLED,
-        Cause.SSH_UNUSABLE,
-        Cause.SUDO,
+        Cause.UNSUPPORTED,
     }
 )
 
@@ -49,9 +45,6 @@ A TLS failure is always retried, since the certificates at either end can be ren
 """
 
 _NO_LOGIN: Final = frozenset({Diagnosis.LOGIN_REQUIRED, Diagnosis.USER_REQUIRED})
-
-_REFUSED_SSH_LOGINS: Final = frozenset({Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO})
-"""Each attempt can count towards the lock-out of an account, or the ban of this machine."""
 
 
 class Backoff:
@@ -107,12 +100,12 @@ class Retries:
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
 
-    A password that the server itself refused and a cancelled SSH login are never retried. Logins that may lock an
-    account are retried one at a time, with long pauses, because the members share their accounts or their jump host.
+    A password that the server itself refused and an unsupported address are never retried. Logins that may lock an
+    account are retried one at a time, with long pauses, because the members share their accounts.
     When one such login succeeds, the others become due.
 
     Args:
-        has_user: Whether the program is interactive. If so, setup errors such as a refused SSH login are retried only
+        has_user: Whether the program is interactive. If so, setup errors such as a missing login are retried only
             after some session has connected.
 
     Attributes:
@@ -172,7 +165,7 @@ class Retries:
     def _schedule(self, session: str, change: ConnectionChange, now_ns: int) -> int | None:
         cause = change.cause
         diagnosis = change.diagnosis
-        may_lock = cause in _REFUSED_SSH_LOGINS or diagnosis is Diagnosis.LOGIN_INTERCEPTED
+        may_lock = diagnosis is Diagnosis.LOGIN_INTERCEPTED
         is_setup = may_lock or cause is Cause.PLAIN_TEXT or diagnosis in _NO_LOGIN
         if is_final(cause, diagnosis) or (is_setup and not self._is_proven):
             return None
@@ -189,12 +182,12 @@ def _doubled_ns(first_s: float, attempt: int, max_s: float) -> int:
 
 
 def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
-    """Return whether a rejected login must not be retried automatically.
+    """Return whether a rejected session must not be retried automatically.
 
-    This is the case if the server itself refused the password (`BAD_CREDENTIALS` without a diagnosis), or the user
-    cancelled the SSH login.
+    This is the case if the server itself refused the password (`BAD_CREDENTIALS` without a diagnosis), or the address
+    is unsupported.
     """
-    return cause is Cause.SSH_CANCELLED or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
+    return cause is Cause.UNSUPPORTED or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:

@@ -1,4 +1,4 @@
-"""One gRPC connection to an etcd member, over a route. It adds to grpclib a size limit, and the cause of its end."""
+"""One gRPC connection to an etcd member. It adds to grpclib a size limit, and the cause of its end."""
 
 import asyncio
 from typing import Final
@@ -13,7 +13,7 @@ from h2.config import H2Configuration
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.etcd.live.routes.route import PortConnection, Route
+from helios_desktop.etcd.live.connector import Connector, PortConnection
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.web_server import find_http_1_proxy
 
@@ -134,7 +134,7 @@ class GrpcChannel(Channel):
     # WORKAROUND(grpclib 0.4.9): it has no public way to use a stream that it has not opened itself, so this class
     # uses the private names of `Channel`. Remove them when there is such a way.
 
-    _route: Route
+    _connector: Connector
     _stream: PortConnection
 
     def __init__(self, authority: str, *, is_encrypted: bool) -> None:
@@ -144,10 +144,10 @@ class GrpcChannel(Channel):
         self._scheme = "https" if is_encrypted else "http"
         self._h2 = _Protocol(self._config, self._h2_config)
 
-    async def open(self, route: Route) -> None:
+    async def open(self, connector: Connector) -> None:
         """Connect. Raises `CallError`."""
-        self._route = route
-        self._stream = await route.open_api(self._h2)
+        self._connector = connector
+        self._stream = await connector.open_api(self._h2)
 
     async def _create_connection(self) -> H2Protocol:
         if self._h2.is_lost:
@@ -180,7 +180,7 @@ class GrpcChannel(Channel):
     async def explain(self) -> Failure:
         """Return why the connection was lost."""
         if self._h2.failure is _NOT_GRPC:
-            return await find_http_1_proxy(self._route, self._authority) or _NOT_GRPC
+            return await find_http_1_proxy(self._connector, self._authority) or _NOT_GRPC
         return self._h2.failure or await self._stream.explain(self._h2.error)
 
     def close(self) -> None:

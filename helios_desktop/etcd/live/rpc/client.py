@@ -17,7 +17,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.proxies import proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
-from helios_desktop.etcd.live.routes.route import Route
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.channel import GrpcChannel
 from helios_desktop.etcd.live.rpc.web_server import find_http_2_proxy
@@ -39,7 +39,7 @@ _WRONG_PASSWORD: Final = "authentication failed"  # noqa: S105 - an error messag
 
 
 class EtcdClient:
-    """Makes calls to one member. Create it on a running event loop, and `close` it, which leaves the route open.
+    """Makes calls to one member. Create it on a running event loop, and `close` it.
 
     Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
 
@@ -47,10 +47,10 @@ class EtcdClient:
         before_login: Awaited before the password is sent, and prevents that by raising `CallError`.
     """
 
-    def __init__(self, endpoint: Endpoint, route: Route) -> None:
+    def __init__(self, endpoint: Endpoint, connector: Connector) -> None:
         self.before_login: Callable[[], Awaitable[None]] | None = None
         self._endpoint = endpoint
-        self._route = route
+        self._connector = connector
         self._credentials = endpoint.credentials
         self._redactor = Redactor(endpoint.credentials.password)
         self._token = ""
@@ -69,7 +69,7 @@ class EtcdClient:
 
     def with_own_connection(self) -> "EtcdClient":
         """Return a client with the same login, for a long call that must outlast a timeout of the others."""
-        other = EtcdClient(self._endpoint, self._route)
+        other = EtcdClient(self._endpoint, self._connector)
         other._token = self._token
         other._redactor = self._redactor
         return other
@@ -125,8 +125,7 @@ class EtcdClient:
                 connection = await self._connect()
                 return await connection.call(call, request, self._token)
         except TimeoutError:
-            if not self._route.keeps_streams:
-                await self.close()
+            await self.close()  # after packet loss, a new connection recovers sooner than the old one
             address = self._endpoint.address
             detail = f"{address.name}: no response in time{through(proxy_of(address))}"
             raise CallError(Failure(Cause.TIMEOUT, detail)) from None
@@ -156,7 +155,7 @@ class EtcdClient:
             address.host_and_port.encode("ascii", "replace").decode(), is_encrypted=address.is_encrypted
         )
         try:
-            await connection.open(self._route)
+            await connection.open(self._connector)
         except BaseException:
             connection.close()
             raise

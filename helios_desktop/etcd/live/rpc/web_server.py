@@ -8,7 +8,7 @@ from typing import Final, cast
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.interception import interception
 from helios_desktop.core.sources.net.streams import END_OF_HEADERS, STATUS_LINE, Receiver
-from helios_desktop.etcd.live.routes.route import Route
+from helios_desktop.etcd.live.connector import Connector
 
 _TIMEOUT_S: Final = 1.0
 _LOCATION: Final = re.compile(r"^location: *(\S*)", re.IGNORECASE | re.MULTILINE)
@@ -23,7 +23,7 @@ class _HttpRequest(Receiver):
         self.transport = cast("asyncio.Transport", transport)
 
 
-async def find_http_1_proxy(route: Route, authority: str) -> Failure | None:
+async def find_http_1_proxy(connector: Connector, authority: str) -> Failure | None:
     """Send a request without secrets, and return the failure if a proxy responds to it; otherwise None.
 
     A server without HTTP/2 only rejects a call as malformed. What it wants shows in its response to HTTP/1.1.
@@ -31,7 +31,7 @@ async def find_http_1_proxy(route: Route, authority: str) -> Failure | None:
     request = _HttpRequest()
     with suppress(CallError, TimeoutError):
         async with asyncio.timeout(_TIMEOUT_S):
-            await route.open_api(request)
+            await connector.open_api(request)
             try:
                 if not request.transport.is_closing():
                     request.transport.write(f"GET /version HTTP/1.1\r\nHost: {authority}".encode() + END_OF_HEADERS)

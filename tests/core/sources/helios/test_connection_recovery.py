@@ -30,7 +30,7 @@ from helios_protocol.endpoints import LoginAnswer
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import live
 
-CAUSES = [cause for cause in Cause if cause not in (Cause.NONE, Cause.ASKED, Cause.SUDO) and "ssh" not in cause]
+CAUSES = [cause for cause in Cause if cause not in (Cause.NONE, Cause.ASKED, Cause.UNSUPPORTED)]
 LOGIN_PAGE = Failure(Cause.BAD_CREDENTIALS, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
 FAILURES = st.builds(Failure, st.sampled_from(CAUSES), retry_after_s=st.sampled_from([0, 0, 86_400])) | st.just(
     LOGIN_PAGE

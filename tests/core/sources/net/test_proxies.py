@@ -25,7 +25,6 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> None:
         ("", "https", ["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]),
         ("etcd", "http", ["HTTPS_PROXY", "https_proxy"]),
         ("etcd", "https", ["HTTPS_PROXY", "https_proxy"]),
-        ("etcd", "ssh", []),
     ],
 )
 @variables_with_case

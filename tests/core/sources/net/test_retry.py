@@ -2,19 +2,18 @@
 
 import pytest
 
-from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Diagnosis, Phase
 from helios_desktop.core.sources.net.retry import Retries, needs_user
 from helios_protocol.timestamps import NS
 
-LOGINS = {Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO}
+INTERCEPTED = ConnectionChange(Phase.REJECTED, Cause.BAD_CREDENTIALS, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
 REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}
 
 
-def attempts_of(cause: Cause, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
+def attempts_of(rejected: ConnectionChange, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
     """Return when the members a, b and c retry. Each attempt before `fixed_s` fails."""
     retries = Retries(has_user=False)
     attempts = []
-    rejected = ConnectionChange(Phase.REJECTED, cause)
     for name in "abc":
         retries.on_change(name, rejected, 0)
     for now_s in range(seconds):
@@ -26,28 +25,40 @@ def attempts_of(cause: Cause, seconds: int, fixed_s: int | None = None) -> list[
     return attempts
 
 
-@pytest.mark.parametrize("cause", sorted(REJECTIONS - LOGINS - {Cause.SSH_CANCELLED, Cause.BAD_CREDENTIALS}))
+@pytest.mark.parametrize("cause", sorted(REJECTIONS - {Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS}))
 def test_each_member_retries_a_rejection_within_30_s(cause: Cause) -> None:
-    assert [at_s for at_s, name in attempts_of(cause, 100) if name == "b"] == [2, 6, 14, 30, 60, 90]
+    assert [at_s for at_s, name in attempts_of(ConnectionChange(Phase.REJECTED, cause), 100) if name == "b"] == [
+        2,
+        6,
+        14,
+        30,
+        60,
+        90,
+    ]
 
 
-@pytest.mark.parametrize("cause", sorted(LOGINS))
-def test_refused_logins_take_turns_after_minutes(cause: Cause) -> None:
-    assert attempts_of(cause, 2_200) == [(60, "a"), (180, "b"), (420, "c"), (900, "a"), (1_500, "b"), (2_100, "c")]
+def test_refused_logins_take_turns_after_minutes() -> None:
+    assert attempts_of(INTERCEPTED, 2_200) == [
+        (60, "a"),
+        (180, "b"),
+        (420, "c"),
+        (900, "a"),
+        (1_500, "b"),
+        (2_100, "c"),
+    ]
 
 
 def test_other_members_follow_a_login_that_works() -> None:
-    assert attempts_of(Cause.SSH_DENIED, 2_000, fixed_s=100) == [(60, "a"), (180, "b"), (181, "c"), (181, "a")]
+    assert attempts_of(INTERCEPTED, 2_000, fixed_s=100) == [(60, "a"), (180, "b"), (181, "c"), (181, "a")]
 
 
-@pytest.mark.parametrize("cause", [Cause.SSH_CANCELLED, Cause.BAD_CREDENTIALS])
-def test_declined_question_and_refused_password_are_not_repeated(cause: Cause) -> None:
-    assert not attempts_of(cause, 2_000)
+@pytest.mark.parametrize("cause", [Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS])
+def test_unsupported_address_and_refused_password_are_not_repeated(cause: Cause) -> None:
+    assert not attempts_of(ConnectionChange(Phase.REJECTED, cause), 2_000)
 
 
-def test_ssh_login_that_has_never_worked_waits_for_the_user() -> None:
+def test_login_that_has_never_worked_waits_for_the_user() -> None:
     retries = Retries(has_user=True)
-    denied = ConnectionChange(Phase.REJECTED, Cause.SSH_DENIED)
-    assert retries.on_change("a", denied, 0).phase is Phase.REJECTED
+    assert retries.on_change("a", INTERCEPTED, 0).phase is Phase.REJECTED
     retries.on_change("a", ConnectionChange(Phase.LIVE), 0)
-    assert retries.on_change("a", denied, 0).retry_at_ns == 60 * NS
+    assert retries.on_change("a", INTERCEPTED, 0).retry_at_ns == 60 * NS

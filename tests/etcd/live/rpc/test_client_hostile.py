@@ -16,8 +16,8 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.responses import MemberList, parse
-from helios_desktop.etcd.live.routes.direct import DirectRoute
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from tests.support.etcd import hostile_member as hostile
@@ -32,7 +32,7 @@ async def client_of(respond: Respond) -> AsyncIterator[EtcdClient]:
     asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(context))
     async with serving(respond) as (port,):
         endpoint = Endpoint(parse_address(f"etcd://127.0.0.1:{port}"), Credentials("root", "secret"))
-        client = EtcdClient(endpoint, DirectRoute(endpoint))
+        client = EtcdClient(endpoint, Connector(endpoint))
         try:
             yield client
         finally:

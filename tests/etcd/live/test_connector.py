@@ -1,4 +1,4 @@
-"""The direct route: proxies, the addresses of members, and how often a failed handshake is repeated."""
+"""The direct connector: proxies, the addresses of members, and how often a failed handshake is repeated."""
 
 import asyncio
 from dataclasses import replace
@@ -14,9 +14,8 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.streams import Receiver
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.etcd.live.connector import Connector, is_forwarded
 from helios_desktop.etcd.live.responses import Member
-from helios_desktop.etcd.live.routes import direct
-from helios_desktop.etcd.live.routes.direct import DirectRoute
 from tests.support.programs import import_uvloop
 from tests.support.proxy import proxied
 from tests.support.systems import posix_files
@@ -34,8 +33,8 @@ class Greeter(asyncio.Protocol):
         transport.close()
 
 
-def route_to(address: str, tls: Tls | None = None, metrics_port: int = 0) -> DirectRoute:
-    return DirectRoute(Endpoint(parse_address(address), Credentials(), tls or Tls(), metrics_port=metrics_port))
+def route_to(address: str, tls: Tls | None = None, metrics_port: int = 0) -> Connector:
+    return Connector(Endpoint(parse_address(address), Credentials(), tls or Tls(), metrics_port=metrics_port))
 
 
 async def serving(*, is_encrypted: bool) -> tuple[asyncio.Server, int]:
@@ -45,9 +44,9 @@ async def serving(*, is_encrypted: bool) -> tuple[asyncio.Server, int]:
     return server, server.sockets[0].getsockname()[1]
 
 
-async def failure_of(route: DirectRoute) -> Failure:
+async def failure_of(connector: Connector) -> Failure:
     with pytest.raises(CallError) as caught:
-        await route.open_api(Receiver())
+        await connector.open_api(Receiver())
     return caught.value.failure
 
 
@@ -58,13 +57,13 @@ async def test_proxy_forwards_the_stream_which_carries_secrets_only_with_tls(
     server, port = await serving(is_encrypted=is_encrypted)
     async with server, proxied(port, "ada:secret") as (proxy, where):
         monkeypatch.setenv("https_proxy", f"http://ada:secret@{where}")
-        route = route_to(f"etcd{'s' * is_encrypted}://etcd.internal", trusting(AUTHORITY))
+        connector = route_to(f"etcd{'s' * is_encrypted}://etcd.internal", trusting(AUTHORITY))
         client = Receiver()
-        stream = await route.open_api(client)
+        stream = await connector.open_api(client)
         await client.wait_for(b"the end")
         assert client.received == b"hello"
         assert stream.may_carry_secrets is is_encrypted
-        assert await route.measure_connect(1) is None
+        assert await connector.measure_connect(1) is None
         assert proxy.asked == ["CONNECT etcd.internal:2379 HTTP/1.1"]
 
 
@@ -82,13 +81,13 @@ async def test_missing_socket_means_that_the_member_is_stopped() -> None:
 
 
 async def test_failed_handshake_is_repeated_only_after_a_pause(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(direct, "TLS_PAUSE_S", 1e6)
+    monkeypatch.setattr("helios_desktop.etcd.live.connector.TLS_PAUSE_S", 1e6)
     server, port = await serving(is_encrypted=True)
-    route = route_to(f"etcds://127.0.0.1:{port}", replace(trusting(trustme.CA()), server_name="etcd.internal"))
+    connector = route_to(f"etcds://127.0.0.1:{port}", replace(trusting(trustme.CA()), server_name="etcd.internal"))
     async with server:
-        first = await failure_of(route)
+        first = await failure_of(connector)
     assert first.cause is Cause.TLS
-    assert await failure_of(route) == first
+    assert await failure_of(connector) == first
 
 
 @pytest.mark.parametrize(
@@ -116,14 +115,14 @@ def test_chosen_metrics_port_is_tried_with_and_without_tls() -> None:
 def test_route_works_on_the_event_loop_of_the_gateway(host: str, monkeypatch: pytest.MonkeyPatch) -> None:
     async def connect() -> None:
         server, port = await serving(is_encrypted=True)
-        route = route_to(f"etcds://{host}:{port}", replace(trusting(AUTHORITY), server_name="etcd.internal"))
+        connector = route_to(f"etcds://{host}:{port}", replace(trusting(AUTHORITY), server_name="etcd.internal"))
         async with server, proxied(port) as (_proxy, where):
             monkeypatch.setenv("HTTPS_PROXY", where)
             client = Receiver()
-            await route.open_api(client)
+            await connector.open_api(client)
             await client.wait_for(b"the end")
             assert client.received == b"hello"
-        assert (await failure_of(route)).cause is (Cause.PROXY if host == "etcd.internal" else Cause.REFUSED)
+        assert (await failure_of(connector)).cause is (Cause.PROXY if host == "etcd.internal" else Cause.REFUSED)
 
     import_uvloop().run(connect())
 
@@ -146,4 +145,4 @@ def test_tunnel_is_an_address_that_cannot_be_the_members_own(
 ) -> None:
     monkeypatch.setattr("socket.gethostname", lambda: "here")
     member = Member(client_urls=(f"http://{client}",), peer_urls=(f"http://{peer}:2380",))
-    assert direct.is_forwarded(parse_address(f"etcd://{address}"), member) is is_tunnel
+    assert is_forwarded(parse_address(f"etcd://{address}"), member) is is_tunnel

@@ -1,4 +1,4 @@
-"""The route to a member that this machine connects to itself."""
+"""Open connections to the client and metrics ports of an etcd member."""
 
 import asyncio
 import contextlib
@@ -38,15 +38,16 @@ TLS_PAUSE_S: Final = 5.0
 
 
 @dataclass(frozen=True)
-class DirectStream:
-    """A `PortConnection` of a `DirectRoute`."""
+class PortConnection:
+    """An open connection to one port of a member. Close it through its protocol's transport.
+
+    Attributes:
+        may_carry_secrets: Whether the stream is encrypted or local, or the user has allowed plain text.
+        explain: Takes the argument of `connection_lost`, and diagnoses why the stream ended. May take a few seconds.
+    """
 
     may_carry_secrets: bool
-    find_cause: Callable[[BaseException | None], Awaitable[Failure]]
-
-    async def explain(self, error: BaseException | None) -> Failure:
-        """See `PortConnection`."""
-        return await self.find_cause(error)
+    explain: Callable[[BaseException | None], Awaitable[Failure]]
 
 
 class _TlsFailure(NamedTuple):
@@ -55,10 +56,8 @@ class _TlsFailure(NamedTuple):
     until_s: float
 
 
-class DirectRoute:
-    """A `Route` that connects over TCP, through an HTTP proxy, or to a unix socket."""
-
-    keeps_streams = False
+class Connector:
+    """Connects to one member over TCP, an HTTP proxy or a unix socket. Failures are raised as `CallError`."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
@@ -66,17 +65,8 @@ class DirectRoute:
         self._tls = endpoint.tls
         self._tls_failures: dict[Address, _TlsFailure] = {}
 
-    async def prepare(self) -> None:
-        """Do nothing."""
-
-    def retry_now(self) -> None:
-        """Do nothing."""
-
-    def skip_backoff(self) -> None:
-        """Do nothing."""
-
-    async def open_api(self, protocol: asyncio.Protocol) -> DirectStream:
-        """See `Route`."""
+    async def open_api(self, protocol: asyncio.Protocol) -> PortConnection:
+        """Connect `protocol` to the client port, for HTTP/2."""
         return await self._open(self._address, protocol, HTTP_2)
 
     def metrics_ports(self) -> Sequence[Address]:
@@ -96,11 +86,11 @@ class DirectRoute:
         ]
         return others if user_port else (address, *others)
 
-    async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> DirectStream:
-        """See `Route`."""
+    async def open_metrics(self, port: Address, protocol: asyncio.Protocol) -> PortConnection:
+        """Connect `protocol` to one of `metrics_ports`, for HTTP/1.1."""
         return await self._open(port, protocol, HTTP_1)
 
-    async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> DirectStream:
+    async def _open(self, address: Address, protocol: asyncio.Protocol, alpn: str) -> PortConnection:
         context = None
         try:
             context = self._tls.context(alpn) if address.is_encrypted else None
@@ -122,7 +112,7 @@ class DirectRoute:
             return self._remember(failure, address, context)
 
         is_private = address.is_encrypted or _stays_on_this_machine(address, transport)
-        return DirectStream(is_private or self._endpoint.allows_plain_text, explain)
+        return PortConnection(is_private or self._endpoint.allows_plain_text, explain)
 
     def _remember(self, failure: Failure, address: Address, context: ssl.SSLContext | None) -> Failure:
         if failure.cause is Cause.TLS:
@@ -146,7 +136,10 @@ class DirectRoute:
         return time.perf_counter() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
-        """Read the expiry in a new handshake, because the open connection can be older than the certificate."""
+        """Return the certificate's expiry in seconds since the epoch; 0 if it has expired, None if unknown.
+
+        This needs a new handshake, because the open connection can be older than the certificate.
+        """
         address = self._address
         tls = self._tls
         if not address.is_encrypted:
@@ -172,14 +165,11 @@ class DirectRoute:
         return [address for address in addresses if address.is_encrypted is self._address.is_encrypted]
 
     def tool_access(self) -> ToolAccess:
-        """See `Route`."""
+        """Return the `etcdctl` options that reach the member in the same way, without a user."""
         tls = self._tls
         return ToolAccess(
             etcdctl_options(self._address, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
         )
-
-    async def close(self) -> None:
-        """Do nothing: the streams belong to the client."""
 
 
 def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bool:
@@ -196,7 +186,7 @@ def is_forwarded(address: Address, member: Member) -> bool:
     It is if the member advertises only other ports, or if it is a loopback address and the member runs elsewhere.
     """
     clients = _addresses(member.client_urls)
-    if address.is_ssh or address.is_socket or not clients:
+    if address.is_socket or not clients:
         return False
     if all(client.port != address.port for client in clients):
         return True

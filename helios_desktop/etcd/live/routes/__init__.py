@@ -1,1 +1,0 @@
-"""How the bytes get to an etcd member: directly, or through SSH."""
