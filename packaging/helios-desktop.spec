@@ -41,9 +41,6 @@ analysis = Analysis(
         *collect_submodules("helios_desktop.cli.commands"),
         *collect_submodules("helios_desktop.core.cluster.rules"),
         *collect_submodules("helios_desktop.etcd.rules"),
-        # So are the widgets that Textual adds to each screen, and the widths of characters.
-        *collect_submodules("textual.widgets"),
-        *collect_submodules("rich._unicode_data"),
         # PyInstaller cannot see the imports of compiled modules.
         *(collect_submodules("dbus_fast") if "dbus-fast" in DISTRIBUTIONS else ()),
     ],

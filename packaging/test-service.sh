@@ -56,9 +56,6 @@ for program in /usr/bin/helios-desktop helios-desktop-cli/helios-desktop; do
     $program check etcd --watch 1
     $program incidents etcd.log.gz | grep -E 'down|stopped|restarted'
     $program report etcd.log.gz --out report.html
-    # The terminal view, until it shows the leader.
-    : >screen
-    { timeout 120 sh -c 'until grep -q ★ screen; do sleep 1; done' && printf q && sleep 5; } |
-        timeout 150 script --quiet --return --flush --command "stty rows 30 cols 100; $program etcd" screen >/dev/null
-    grep -qF '[?1049h' screen # the full screen, and not the plain text for pipes
+    timeout 20 $program etcd >overview || [ $? = 124 ]
+    grep -F '★ leader' overview
 done

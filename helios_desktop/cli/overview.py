@@ -1,4 +1,4 @@
-"""`helios-desktop SOURCE` with neither a display nor a terminal: headline, members and incidents, at each change."""
+"""Plain-text overview for `helios-desktop SOURCE` without a display: headline, members and incidents."""
 
 from collections.abc import Iterable
 from typing import Final, TextIO

@@ -1,4 +1,4 @@
-"""`helios-desktop SOURCE` with neither a display nor a terminal."""
+"""`helios-desktop SOURCE` without a display."""
 
 import pytest
 from msgspec.structs import replace

@@ -22,7 +22,7 @@ import sys
 from helios_desktop.cli.main import main
 
 assert main(["--help"]) == 0
-large = {"aiohttp", "numpy", "PySide6", "textual", "helios_desktop.cli.commands.tail", "helios_desktop.etcd"}
+large = {"aiohttp", "numpy", "PySide6", "helios_desktop.cli.commands.tail", "helios_desktop.etcd"}
 print(sorted(large & set(sys.modules)))
 """
 

@@ -1,5 +1,7 @@
 """Without Qt or a display, commands work, and the window fails with a clear message."""
 
+import os
+import signal
 import subprocess
 import sys
 from functools import partial
@@ -154,8 +156,7 @@ import sys
 from helios_desktop.cli.main import main
 from helios_desktop.cli.commands import window
 window.WITHOUT_TERMINAL_S = float(sys.argv[1])
-code = main(["--demo", "--or-terminal"])
-sys.exit(code or "textual" in sys.modules)
+sys.exit(main(["--demo", "--or-terminal"]))
 """
 
 
@@ -167,6 +168,24 @@ def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path
     assert code == 0
     assert "★ leader" in out
     assert "pong" not in out
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
+def test_demo_in_terminal_runs_until_ctrl_c(tmp_path: Path) -> None:
+    controller, device = os.openpty()
+    command = [sys.executable, "-c", SHORT_DEMO, "0"]
+    with (
+        os.fdopen(controller, encoding="utf-8") as screen,
+        subprocess.Popen(command, stdout=device, env={"HOME": str(tmp_path)}) as process,
+    ):
+        os.close(device)
+        try:
+            assert any("★ leader" in line for line in screen)
+        finally:
+            process.send_signal(signal.SIGINT)
+
+    assert process.returncode == 130
 
 
 @pytest.mark.slow

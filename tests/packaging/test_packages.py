@@ -22,41 +22,6 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[2]
 LINUX = ROOT / "packaging" / "linux"
 MIME = "{http://www.freedesktop.org/standards/shared-mime-info}"
-USE_TERMINAL_VIEW = """
-import asyncio, importlib, sys
-
-used, import_module = set(), importlib.import_module
-
-def import_by_name(name, package=None):
-    module = import_module(name, package)
-    if sys._getframe(1).f_globals["__name__"].startswith(("textual", "rich")):
-        used.add(module.__name__)
-    return module
-
-def on_open(event, arguments):
-    if event == "open" and str(arguments[0]).endswith((".tcss", ".css", ".scm")):
-        used.add(str(arguments[0]))
-
-importlib.import_module = import_by_name
-sys.addaudithook(on_open)
-
-from helios_desktop.cli.terminal.app import TerminalView
-from helios_desktop.cli.terminal.view_state import ViewReader
-from helios_desktop.cli.terminal.page import Choices
-from helios_desktop.plugins import register_plugins
-from tests.support.terminal import PlayedMonitor
-
-register_plugins()
-
-async def use():
-    async with TerminalView(ViewReader(PlayedMonitor()), Choices(), ["漢字"], is_ascii=False).run_test() as pilot:
-        await pilot.press("enter", "e", "question_mark")
-
-register_plugins()
-asyncio.run(use())
-print(*used)
-"""
-"""Prints the modules that Textual and rich import by name, and the style sheets that are read."""
 
 
 def project() -> dict[str, Any]:
@@ -94,15 +59,6 @@ def test_each_program_has_its_own_script_for_pyinstaller() -> None:
     for name in project()["scripts"]:
         script = ROOT / "packaging" / "launchers" / f"{name}.py"
         assert subprocess.check_output([sys.executable, script, "--help"], text=True).startswith(f"Usage: {name} ")
-
-
-def test_pyinstaller_collects_all_that_the_terminal_view_imports_by_name() -> None:
-    """PyInstaller follows import statements only, and takes no data files of Textual or of the view."""
-    spec = (ROOT / "packaging" / "helios-desktop.spec").read_text()
-    collected = tuple(f"{package}." for package in re.findall(r'collect_submodules\("([\w.]+)"\)', spec))
-    used = subprocess.check_output([sys.executable, "-c", USE_TERMINAL_VIEW], text=True, cwd=ROOT).split()
-    assert any(name.startswith("textual.") for name in used)
-    assert [name for name in used if not name.startswith(collected)] == []
 
 
 def test_packages_use_the_tested_dependency_versions() -> None:

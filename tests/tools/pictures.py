@@ -19,7 +19,6 @@ from PySide6.QtCore import QModelIndex, QPoint, QRect, QSettings, Qt
 from PySide6.QtGui import QPainter, QPixmap
 from PySide6.QtWidgets import QApplication, QWidget
 
-from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
@@ -44,7 +43,6 @@ from tests.support.recordings import written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.small_png import save_small
-from tests.tools.terminal_picture import terminal_picture
 
 SIZE_PX: Final = (1280, 720)
 LARGE_PX: Final = (1440, 900)
@@ -241,12 +239,6 @@ async def subscriptions(window: MainWindow) -> QPixmap:
     return picture
 
 
-async def terminal(window: MainWindow) -> QPixmap:
-    """The same cluster in the terminal view, with the last minute."""
-    assert window.view.source is not None
-    return QPixmap(await terminal_picture(window.view.source, Choices(range=2)))
-
-
 async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
@@ -285,7 +277,6 @@ PICTURES: Final[dict[str, DocsPicture]] = {
     "window-guide": DocsPicture(partial(real_outage, until_s=140), labelled, LARGE_PX),
     "real-outage": DocsPicture(partial(real_outage, until_s=80), explained, LARGE_PX),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
-    "terminal": DocsPicture(slow_disk, terminal),
     "raft-election": DocsPicture(election, _GRAPHS),
     "raft-quorum": DocsPicture(no_quorum, _GRAPHS),
     "raft-partition": DocsPicture(cut_off, _GRAPHS),

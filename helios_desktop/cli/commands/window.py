@@ -18,7 +18,6 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.output import ProgressLine
-from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.sources.registry import SOURCES
@@ -32,12 +31,8 @@ from helios_desktop.core.system.system_libraries import (
 from helios_desktop.core.system.version import PROGRAM, version_line
 from helios_desktop.qt import load_qt
 
-_NO_KEYS: Final = (
-    "Printing plain text, because this command does not have the terminal to itself. For the full view, run it in the "
-    "foreground, without redirections; with timeout, add --foreground."
-)
 WITHOUT_TERMINAL_S: Final = 30.0
-"""Without a terminal, `--or-terminal` runs for this long."""
+"""Time limit for `--or-terminal` when stdout is not a terminal, so that an unattended `make demo` exits."""
 _SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
 _MAX_SIDE: Final = 16_384
 _DEFAULT_SIZE: Final = (1280, 800)
@@ -87,7 +82,7 @@ def command(
 ) -> int | Coroutine[Any, Any, int]:
     """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
-    It opens a window, or runs in the terminal if there is no display. It also shows recordings and etcd.
+    It opens a window, or prints an overview if there is no display. It also shows recordings and etcd.
 
     \b
     Examples:
@@ -108,7 +103,7 @@ def command(
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
 
     is_offscreen = screenshot is not None
-    for_s = WITHOUT_TERMINAL_S if or_terminal else None
+    for_s = WITHOUT_TERMINAL_S if or_terminal and not sys.stdout.isatty() else None
     if not is_offscreen and not has_display():
         return _without_display(source, for_s)
     if is_offscreen:
@@ -162,50 +157,30 @@ def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any,
 
 
 async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
-    """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
+    """Print a recording's incidents, or a live cluster's overview for `for_s` seconds (None for no limit)."""
     if source.recording is not None:
-        return await _show_files_in_terminal(source, source.recording)
+        return await _print_incidents(source.recording, reanalyzes=source.reanalyzes)
 
-    has_terminal = _has_terminal()
     line = ProgressLine(sys.stderr)
     line.show(f"{PROGRAM}: starting")  # on a busy machine, the imports take seconds
     from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
 
-    if has_terminal:
-        from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
     line.clear()
 
     async with open_cluster(source) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()
-        if not has_terminal:
-            return await show_overview(monitor, for_s, out=sys.stdout, err=sys.stderr)
-        return await show_terminal_view(monitor, sys.stderr, is_demo=source.cluster.is_demo)
+        return await show_overview(monitor, for_s, out=sys.stdout, err=sys.stderr)
 
 
-async def _show_files_in_terminal(source: GivenSource, recording: Path) -> int:
-    """Show the terminal view. If that is impossible, print the incidents."""
+async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
     from helios_desktop.cli.commands import incidents  # noqa: PLC0415 - it loads numpy, which would delay --help
 
-    async with judged_recording(recording, reanalyzes=source.reanalyzes) as path:
-        if not _has_terminal():
-            return await incidents.incidents_of_recording(
-                path, incidents.IncidentsOptions(), out=sys.stdout, err=sys.stderr, colour=False
-            )
-        from helios_desktop.cli.terminal.recording import show_recording_view  # noqa: PLC0415 - it needs Textual
-
-        return await show_recording_view(path)
-
-
-def _has_terminal() -> bool:
-    """Return whether the terminal view is possible. If a terminal shows the output, but it is not, say why."""
-    if not sys.stdout.isatty() or os.environ.get("TERM") == "dumb":
-        return False
-    can_read = is_interactive(sys.stdin, sys.stderr)
-    if not can_read:
-        click.echo(f"{PROGRAM}: {_NO_KEYS}", err=True)
-    return can_read
+    async with judged_recording(recording, reanalyzes=reanalyzes) as path:
+        return await incidents.incidents_of_recording(
+            path, incidents.IncidentsOptions(), out=sys.stdout, err=sys.stderr, colour=False
+        )
 
 
 def load_window() -> None:
