@@ -199,7 +199,7 @@ FailureAction=exit
 [Service]
 Type=oneshot
 WorkingDirectory=/root
-Environment=HOME=/root LANG=C.UTF-8 TERM=xterm
+Environment=HOME=/root LANG=C.UTF-8
 # The password, for each prompt on the terminal.
 ExecStart=sh -c "while sleep 1; do echo correct horse || exit; done | script --quiet --return --command ./test-service.sh /dev/null"
 StandardOutput=append:/root/log

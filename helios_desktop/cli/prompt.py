@@ -12,16 +12,11 @@ CLEAR_LINE: Final = "\r\x1b[K"
 
 def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | None:
     """Return the function that asks the user, or None without a terminal, and in a background job."""
-    if terminal_in is None or terminal_out is None or not is_interactive(terminal_in, terminal_out):
+    if terminal_in is None or terminal_out is None:
+        return None
+    if not (terminal_in.isatty() and terminal_out.isatty()) or is_in_background(terminal_in.fileno()):
         return None
     return partial(_ask_password, terminal_in.fileno(), terminal_out)
-
-
-def is_interactive(terminal_in: TextIO | None, terminal_out: TextIO) -> bool:
-    """Return whether both streams are a terminal, and this is not a background job."""
-    if terminal_in is None or not (terminal_in.isatty() and terminal_out.isatty()):
-        return False
-    return not is_in_background(terminal_in.fileno())
 
 
 async def _ask_password(descriptor: int, out: TextIO, question: Question) -> str | None:

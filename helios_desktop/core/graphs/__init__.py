@@ -1,1 +1,1 @@
-"""The model of the graphs, which window, terminal and report draw: their lines, units, axes and readings."""
+"""The model of the graphs, which the window and the report draw: their lines, units, axes and readings."""

@@ -1,4 +1,4 @@
-"""The times without writes or without data, which window, report and terminal shade in every graph."""
+"""The times without writes or without data, which the window and the report shade in every graph."""
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence

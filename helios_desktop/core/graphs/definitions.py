@@ -49,7 +49,6 @@ from helios_protocol.topics import Topic
 LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
-TERM: Final = "term"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
 """This graph of a rule takes the place of the latency if a source measures disks and not RPCs."""
@@ -260,7 +259,7 @@ def standard_graphs() -> list[GraphDefinition]:
             is_of_followers=True,
         ),
         GraphDefinition(
-            key=TERM,
+            key="term",
             title="Term",
             quantity=COUNTS,
             lines=_term_lines,

@@ -1,4 +1,4 @@
-"""The colour of each member's line and name, the same in the window, the terminal and the report."""
+"""The colour of each member's line and name, the same in the window and the report."""
 
 from collections.abc import Iterable
 from itertools import cycle

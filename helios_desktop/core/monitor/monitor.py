@@ -252,7 +252,7 @@ class Monitor:
                     self._sessions.retry_rejected()
                     if not self.feed.prepare_tick():
                         continue
-                    reload_time_zone()  # for the terminal view, printed events and quiet hours
+                    reload_time_zone()  # for printed events and quiet hours
                     self._on_observation(tick(self.clock.steady_ns()))
                     self._sessions.poll(self.now_ns())
                     self._follow_throttle()

@@ -1,1 +1,1 @@
-"""The one timeline, from which the window, the terminal view, reports and exports take their rows."""
+"""The one timeline, from which the window, reports and exports take their rows."""

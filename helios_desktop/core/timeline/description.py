@@ -1,4 +1,4 @@
-"""The description of one incident, which the window, the terminal and the report all print.
+"""The description of one incident, shared by the window and the report.
 
 It needs only the incident, which its events carry, so it is the same hours later and after a restart. All names are
 the full ones. A view shortens them in sentences, but never in commands.

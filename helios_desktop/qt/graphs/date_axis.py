@@ -20,7 +20,7 @@ _MIN_DIGITS: Final = 7
 
 
 class DateAxis(pg.AxisItem):
-    """The time axis of `box`, with the same ticks as in the report and the terminal.
+    """The time axis of `box`, with the same ticks as in the report.
 
     pyqtgraph's `DateAxisItem` is not used, because it knows only one UTC offset.
     """
