@@ -78,7 +78,7 @@ UPGRADE = --upgrade
 lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps those that still fit
 	$(COMPILE) --all-extras --group build pyproject.toml -o requirements.lock
 	$(COMPILE) --constraint requirements.lock --extra test --group build pyproject.toml -o packaging/test.lock
-	$(COMPILE) --constraint requirements.lock --extra nats --extra uvloop --group build pyproject.toml -o packaging/app.lock
+	$(COMPILE) --constraint requirements.lock --extra etcd --extra nats --extra uvloop --group build pyproject.toml -o packaging/app.lock
 	$(COMPILE) --constraint requirements.lock --group package -o packaging/tools.lock
 
 clean: ## delete .venv and everything that was built

@@ -39,7 +39,7 @@ jobs:
         run: sudo apt-get update && sudo apt-get install --yes libdbus-1-3 libegl1 libfontconfig1 libgl1 libglib2.0-0 libgssapi-krb5-2 libxkbcommon0
       - name: Install with the newest allowed Python and unlocked packages, and start the demo
         run: |
-          uv tool install --python 3.15 .
+          uv tool install --python 3.15 '.[etcd]'
           "$(uv tool dir --bin)/helios-desktop" doctor
           "$(uv tool dir --bin)/helios-desktop" --demo --screenshot demo.png
 

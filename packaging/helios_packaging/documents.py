@@ -41,7 +41,7 @@ _FILES: Final = {
     ),
 }
 
-_EXTRAS: Final = frozenset({"nats", "uvloop"})
+_EXTRAS: Final = frozenset({"etcd", "nats", "uvloop"})
 """The extras of this project that the packages include."""
 _LGPL: Final = tuple(Path("/usr/share/common-licenses") / name for name in ("LGPL-3", "GPL-3"))
 """The licence of Qt. Its wheels do not include the text, but Debian has it, and Wine reads it from there."""

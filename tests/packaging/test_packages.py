@@ -14,6 +14,7 @@ import pytest
 
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_packaging.__main__ import metainfo
+from helios_packaging.documents import bundled_distributions
 from tests.support.command_line import parse
 from tests.support.programs import find_program
 
@@ -71,6 +72,15 @@ def test_packages_use_the_tested_dependency_versions() -> None:
     assert pins(locks / "app.lock") < tested
     assert pins(locks / "test.lock") < tested
     assert {pin.partition("==")[0] for pin in pins(locks / "tools.lock") - tested} <= only_to_build
+
+
+@pytest.mark.parametrize("library", ["grpclib", "h11", "h2", "protobuf"])
+def test_etcd_library_is_optional_but_packaged(library: str) -> None:
+    assert not any(requirement.startswith(library) for requirement in project()["dependencies"])
+
+    assert library in bundled_distributions()
+    for lock in ("app.lock", "test.lock"):
+        assert f"\n{library}==" in (ROOT / "packaging" / lock).read_text()
 
 
 def test_desktop_entry_is_valid() -> None:
