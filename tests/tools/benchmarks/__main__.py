@@ -21,7 +21,6 @@ from tests.tools.benchmarks import (
     gateway,
     hours,
     idle,
-    logs,
     many_metrics,
     performance,
     recording,
@@ -51,7 +50,7 @@ class Benchmark(NamedTuple):
         return [program for program in self.needs if not PROGRAMS[program]]
 
 
-PROGRAMS: Final = {"etcd": ETCD, "NATS": NATS_SERVER, "Prometheus": clusters.PROMETHEUS, "jq": logs.JQ}
+PROGRAMS: Final = {"etcd": ETCD, "NATS": NATS_SERVER, "Prometheus": clusters.PROMETHEUS}
 BENCHMARKS: Final = {
     "fan-out": Benchmark(gateway.fan_out),
     "slow-client": Benchmark(gateway.loss),
@@ -64,7 +63,6 @@ BENCHMARKS: Final = {
     "one-cluster": Benchmark(clusters.measure_one, ("etcd", "Prometheus")),
     "hundred-clusters": Benchmark(clusters.measure_many, ("etcd",)),
     "isolation": Benchmark(clusters.measure_isolation, ("etcd",)),
-    "logs": Benchmark(logs.measure, ("jq",)),
     "several-recorders": Benchmark(fleet.measure, ("etcd", "NATS")),
     "many-metrics": Benchmark(many_metrics.measure),
     "bad-week": Benchmark(bad_week.measure, is_long=True),
@@ -79,8 +77,8 @@ def _require_programs(names: list[str]) -> None:
     lines = []
     for name in names:
         for program in BENCHMARKS[name].absent_programs:
-            server = f"Run packaging/get-servers.sh, or set HELIOS_{program.upper()} to its folder."
-            lines.append(f"{name} needs {program}. {'Install that package.' if program == 'jq' else server}")
+            advice = f"Run packaging/get-servers.sh, or set HELIOS_{program.upper()} to its folder."
+            lines.append(f"{name} needs {program}. {advice}")
     if lines:
         sys.exit("\n".join([*lines, "Nothing was measured. To run only other benchmarks: make bench ARGS='NAME ...'"]))
 

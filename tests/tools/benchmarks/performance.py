@@ -88,7 +88,6 @@ METHODS: Final = {
         "Two recorders watch one etcd under ten names, one also two hostile servers: the mean time until the webhook "
         "has an alert."
     ),
-    "logs": ("Generated logs of three members become a recording. The peer is `jq -c 'select(.level==\"warn\")'`."),
     "several-recorders": (
         "One real etcd under 40 names, polled every 2 s, on recorders with one NATS server: means of 20 s. The idle "
         "cost is that of the third recorder of a single cluster."
