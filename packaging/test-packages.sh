@@ -209,7 +209,7 @@ TimeoutStartSec=900
 WantedBy=multi-user.target
 END
     inside systemctl enable administrator
-    step "install, configure, start and watch; then etcd directly, in the terminal and from its logs"
+    step "install, configure, start and watch; then etcd directly and in the terminal"
     unmount # systemd-nspawn has its own mounts
     mount -t cgroup2 cgroup2 /sys/fs/cgroup
     mkdir -p "$cgroup"

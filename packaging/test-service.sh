@@ -44,18 +44,11 @@ systemctl stop helios-gateway
 pki=/etc/kubernetes/pki/etcd
 install -D orders-ca.crt $pki/ca.crt
 for kind in crt key; do install -m 600 "orders-client.$kind" "$pki/healthcheck-client.$kind"; done
-# An incident for the logs.
-systemctl stop etcd
-sleep 5
-systemctl start etcd
-journalctl --sync
-journalctl --unit etcd --output cat | gzip >etcd.log.gz
 
 for program in /usr/bin/helios-desktop helios-desktop-cli/helios-desktop; do
     [ -e $program ] || continue
     $program check etcd --watch 1
-    $program incidents etcd.log.gz | grep -E 'down|stopped|restarted'
-    $program report etcd.log.gz --out report.html
+    $program report night.helios --out report.html
     timeout 20 $program etcd >overview || [ $? = 124 ]
     grep -F '★ leader' overview
 done
