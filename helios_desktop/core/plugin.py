@@ -1,6 +1,5 @@
 """How the core learns about another kind of cluster than Helios. `helios_desktop/plugins.py` lists all of them."""
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field
 from types import ModuleType
 
@@ -17,26 +16,26 @@ class Plugin:
     """All that a kind of cluster adds to the core.
 
     Attributes:
-        sources: Where the cluster's observations come from, and how they are read.
-        rules: The package with the rules that read what only these sources report; None if there are no such rules.
+        source: Where the cluster's observations come from, and how they are read.
+        rules: The package with the rules that read what only this source reports; None if there are no such rules.
         adviser: Supplies the commands and links of advice, and explains the cluster's measurements.
         failures: What the user reads if a connection fails.
-        choices: What the Connect dialog offers for the sources.
+        choice: The source's entry in the Connect dialog; None for no entry.
     """
 
-    sources: Sequence[Source]
+    source: Source
     rules: ModuleType | None = None
     adviser: Adviser = field(default_factory=Adviser)
     failures: FailureTexts = field(default_factory=FailureTexts)
-    choices: Sequence[ConnectChoice] = ()
+    choice: ConnectChoice | None = None
 
 
 def register(plugin: Plugin) -> None:
     """Add a plugin to the global registries of the core. Registering a plugin again changes nothing."""
-    for source in plugin.sources:
-        add_source(source)
-        ADVISERS[source.name] = plugin.adviser
+    add_source(plugin.source)
+    ADVISERS[plugin.source.name] = plugin.adviser
     if plugin.rules is not None:
         add_rules(plugin.rules)
     add_failure_texts(plugin.failures)
-    CHOICES.extend(choice for choice in plugin.choices if choice not in CHOICES)
+    if plugin.choice is not None and plugin.choice not in CHOICES:
+        CHOICES.append(plugin.choice)

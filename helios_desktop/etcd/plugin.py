@@ -9,9 +9,9 @@ from helios_desktop.etcd.failures import FAILURE_TEXTS
 from helios_desktop.etcd.live import MEMBERS
 
 ETCD: Final = Plugin(
-    sources=(MEMBERS,),
+    source=MEMBERS,
     rules=rules,
     adviser=EtcdAdviser(),
     failures=FAILURE_TEXTS,
-    choices=(choices.ETCD,),
+    choice=choices.ETCD,
 )

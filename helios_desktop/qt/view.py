@@ -19,8 +19,6 @@ from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import Wording
 from helios_desktop.core.system.time_zone import reload_time_zone
 from helios_desktop.core.timeline.description import IncidentDescription
 from helios_desktop.core.timeline.hindsight import Hindsight, hindsight
@@ -162,11 +160,6 @@ class ViewContext(QObject):
     def is_present(self) -> bool:
         """Whether the window follows the present. A recording has none."""
         return self.live is not None and self.navigator.selected is None
-
-    @property
-    def wording(self) -> Wording:
-        """The terms for this kind of cluster, such as whether a server is called "gateway" or "member"."""
-        return SOURCES[self.latest.source].wording
 
     @property
     def viewpoint(self) -> Viewpoint:

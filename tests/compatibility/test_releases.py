@@ -63,7 +63,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     before = path.read_bytes()
     replay, warning = await Opener(release).open(path, 0)
     assert not warning
-    assert not any("--reanalyze" in remark for remark in replay.config.remarks)
+    assert not replay.config.remark
     assert plain_facts(replay.recording_path) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
     assert api.read_recording(replay.recording_path).incidents
     assert path.read_bytes() == before

@@ -35,7 +35,14 @@ def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("source", ["logs.helios", "etcd.log", "etcd.log etcd.log", "pods", "-"])
 @pytest.mark.parametrize(
     "command",
-    ["incidents", "incidents --reanalyze", "info", "export --out a.csv", "report --out a.html", "trim --last 5 --out a"],
+    [
+        "incidents",
+        "incidents --reanalyze",
+        "info",
+        "export --out a.csv",
+        "report --out a.html",
+        "trim --last 5 --out a",
+    ],
 )
 async def test_logs_point_to_changelog(command: str, source: str) -> None:
     with pytest.raises((CommandError, click.UsageError), match=r"removed in 0\.9\.0; see the changelog"):

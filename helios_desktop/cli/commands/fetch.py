@@ -32,7 +32,7 @@ from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import GatewaySource
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.threads import in_thread
@@ -155,7 +155,7 @@ async def _fetch_all(
     config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
 ) -> list[Path]:
     """Download one recording per hour with data into `folder`. Raises `CallError`, `RecordingError` and OSError."""
-    source = LIVE_SOURCES[config.address.source]
+    source = SOURCES[config.address.source]
     if not isinstance(source, GatewaySource):
         raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []

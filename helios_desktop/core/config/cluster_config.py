@@ -58,7 +58,7 @@ class ClusterConfig:
         former_addresses: The addresses before a change of the open cluster, by which its history is found.
         metrics_port: Where the members have their metrics, 0 to try the usual ports.
         past: Observations from the demo, which a monitor applies before it connects; or None.
-        remarks: Sentences for the user about how a recording was made.
+        remark: A notice for the user about how a recording was made; "" for none.
         is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
         read_credentials: Reads the credentials again from their file or the keyring, and returns None if there are
             none. The field is None if the credentials cannot change.
@@ -86,7 +86,7 @@ class ClusterConfig:
     former_addresses: tuple[Address, ...] = field(default=(), compare=False)
     metrics_port: int = 0
     past: EarlierObservations | None = field(default=None, compare=False)
-    remarks: tuple[str, ...] = field(default=(), compare=False)
+    remark: str = field(default="", compare=False)
     is_unattended: bool = False
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(
         default=None, compare=False, repr=False

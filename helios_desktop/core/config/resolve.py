@@ -26,7 +26,7 @@ from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
-from helios_desktop.core.sources.registry import LIVE_SOURCES, accepts_tokens, source_of_scheme
+from helios_desktop.core.sources.registry import SOURCES, accepts_tokens, source_of_scheme
 from helios_desktop.core.sources.source import MemberSource
 from helios_system.root import open_secret
 
@@ -286,7 +286,7 @@ async def _with_local_access(
     has_address = kind is None
     if has_address:
         with suppress(AddressError):
-            kind = LIVE_SOURCES[parse_addresses(source.name)[0].source]
+            kind = SOURCES[parse_addresses(source.name)[0].source]
     if not isinstance(kind, MemberSource):
         return source, environment
 

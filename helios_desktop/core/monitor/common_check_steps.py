@@ -37,7 +37,7 @@ from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejection
 from helios_desktop.core.sources.net.x509 import X509
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import GatewaySession, SessionOptions, SourceSession
 from helios_protocol.messages import Malformed, ServerError, Status
 from helios_protocol.names import sorted_names
@@ -99,7 +99,7 @@ async def try_address(address: Address) -> StepConclusion:
     Returns:
         A failed verdict on a network error, or after `CONNECT_TIMEOUT_S`. The step is skipped if there is a proxy.
     """
-    if failure := LIVE_SOURCES[address.source].why_unsupported(address):
+    if failure := SOURCES[address.source].why_unsupported(address):
         return _failed(failure, address)
 
     try:
@@ -227,7 +227,7 @@ class WatchedSession:
         """
         address = self.endpoint.address
         options = SessionOptions(address.name, self._on_observation, self.now_ns)
-        session = LIVE_SOURCES[address.source].open_session(self.endpoint, options)
+        session = SOURCES[address.source].open_session(self.endpoint, options)
         await self._at_end.enter_async_context(in_background(session.run(), "check: session"))
         return session
 
@@ -465,7 +465,7 @@ def _status_text(observer: ObserverState) -> str:
 
 
 def _failed(failure: Failure, address: Address) -> StepConclusion:
-    return failed(failure, server=LIVE_SOURCES[address.source].reader.capabilities.server)
+    return failed(failure, server=SOURCES[address.source].reader.capabilities.server)
 
 
 def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> StepConclusion:

@@ -14,13 +14,13 @@ from helios_desktop.core.sources.check_results import (
     step_name,
 )
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.timestamps import NS, EpochNs
 
 
 def check_plan(address: Address) -> Sequence[CheckStep]:
     """Return the steps of `check` for this address, in order."""
-    return LIVE_SOURCES[address.source].check_plan(address)
+    return SOURCES[address.source].check_plan(address)
 
 
 async def check(

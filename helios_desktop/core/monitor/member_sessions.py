@@ -38,7 +38,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.retry import Retries
 from helios_desktop.core.sources.pace import Pace
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
 from helios_desktop.core.sources.unsupported import UnsupportedSession
 from helios_protocol.timestamps import NS, EpochNs
@@ -284,7 +284,7 @@ class MemberSessions:
 
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
         config = self._owner.config
-        source = LIVE_SOURCES[address.source]
+        source = SOURCES[address.source]
         self._session_ends[name] = asyncio.get_running_loop().create_future()
         self._allowances[name] = Allowance(source.max_bytes_per_minute)
         self._targets[name] = _Target(address, node, config.credentials)

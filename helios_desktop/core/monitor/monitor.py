@@ -55,7 +55,7 @@ from helios_desktop.core.recordings.projection_writer import ProjectionWriter, c
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.pace import Pace
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
 from helios_desktop.core.system.time_zone import reload_time_zone
 from helios_protocol.timestamps import NS, EpochNs
@@ -556,7 +556,7 @@ class Monitor:
 
 
 def _connects_to_members(config: ClusterConfig) -> bool:
-    return any(isinstance(LIVE_SOURCES[address.source], MemberSource) for address in config.addresses)
+    return any(isinstance(SOURCES[address.source], MemberSource) for address in config.addresses)
 
 
 def _until_tick_s(now_ns: int) -> float:

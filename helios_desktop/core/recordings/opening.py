@@ -101,9 +101,9 @@ class Opener:
                 raise
 
         found = await run(work)
-        remarks = (found.remark,) if found.remark else ()
+        config = replace(config_of_recording(found.manifest, path), remark=found.remark)
         try:
-            replay = await open_replay(found.path, replace(config_of_recording(found.manifest, path), remarks=remarks))
+            replay = await open_replay(found.path, config)
         except EmptyError:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:

@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.sources.net.address import Address, AddressError, Scheme, split_location
-from helios_desktop.core.sources.registry import LIVE_SOURCES, source_of_scheme
+from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
 
 _SCHEMES: Final[dict[str, Scheme]] = {"http": "http", "ws": "http", "https": "https", "wss": "https"}
 
@@ -36,7 +36,7 @@ def parse_address(text: str) -> Address:
 
     Without a scheme, this machine is contacted over http and any other over https. Quotes around the address and the
     paths of the gateway's own API are removed. The source of a plugin is recognized by its schemes or its
-    `LiveSource.ports`. On those ports, a Helios gateway needs `ws://` or `wss://`.
+    `Source.ports`. On those ports, a Helios gateway needs `ws://` or `wss://`.
 
     Raises:
         AddressError: The text is not an address, or contains a password, a token or, except in `ssh://user@host`, a
@@ -45,7 +45,7 @@ def parse_address(text: str) -> Address:
     text = text.strip(" \t\r\n\"'<>\ufeff")
     if not text:
         raise AddressError("The address is empty. Enter one like localhost:8080.")
-    for other in LIVE_SOURCES.values():
+    for other in SOURCES.values():
         if (address := other.parse_address(text)) is not None:
             return address
 
@@ -53,7 +53,7 @@ def parse_address(text: str) -> Address:
     name = "" if explicit is None else explicit[1].lower()
     source = source_of_scheme(name.removesuffix("+http"))
     if name and name not in _SCHEMES and source is None:
-        others = "".join(f"{scheme}, " for other in LIVE_SOURCES.values() for scheme in other.schemes)
+        others = "".join(f"{scheme}, " for other in SOURCES.values() for scheme in other.schemes)
         raise AddressError(f"Unsupported scheme “{name}”: use {others}http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
         raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
@@ -64,7 +64,7 @@ def parse_address(text: str) -> Address:
         scheme: Scheme = "https" if name == f"{source.name}s" else "http"
         return Address(scheme, host, port or source.default_port, path, source.name, is_plain=name.endswith("+http"))
 
-    owner = next((other.name for other in LIVE_SOURCES.values() if port in other.ports), None)
+    owner = next((other.name for other in SOURCES.values() if port in other.ports), None)
     if port and owner and not path and not name.startswith("ws"):
         return Address("https" if name == "https" else "http", host, port, source=owner, is_plain=name == "http")
 
@@ -120,7 +120,7 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
         except AddressError as error:
             raise AddressError(f"Address {number}: {error}") from None
 
-        source = next((LIVE_SOURCES[other.source] for other in addresses.values() if not other.is_helios), None)
+        source = next((SOURCES[other.source] for other in addresses.values() if not other.is_helios), None)
         if address.is_helios and source is not None:
             address = parse_address(source.qualify(part))  # as in `https://one:2379,https://one:2479`
         if address.is_ssh and "://" not in part:
@@ -167,6 +167,6 @@ def _bracketed(text: str) -> str:
 
 def _prefix(path: str) -> str:
     path = path.rstrip("/")
-    api_paths = (known for source in LIVE_SOURCES.values() for known in source.api_paths)
+    api_paths = (known for source in SOURCES.values() for known in source.api_paths)
     api_path = next((known for known in api_paths if path.endswith(known)), "")
     return path.removesuffix(api_path).rstrip("/")

@@ -16,7 +16,7 @@ STATUS_WITHIN_S: Final = 12.0
 
 
 class CheckStep(StrEnum):
-    """The steps of all sources. `LiveSource.check_plan` says which of them apply, and in which order."""
+    """The steps of all sources. `Source.check_plan` says which of them apply, and in which order."""
 
     ADDRESS = "address"
     TLS = "tls"

@@ -10,11 +10,10 @@ from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.net.address import OTHER_PORTS, Address
 from helios_desktop.core.sources.net.proxies import PROXY_FINDERS
 from helios_desktop.core.sources.readers import READERS
-from helios_desktop.core.sources.source import LiveSource, MemberSource, Source
+from helios_desktop.core.sources.source import MemberSource, Source
 
 SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
-LIVE_SOURCES: Final[dict[str, LiveSource]] = {HELIOS.name: HELIOS}
-"""These are the live sources by `Address.source`."""
+"""Sources by `Address.source`."""
 
 read_frame: Final = decode
 """Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
@@ -24,11 +23,9 @@ def add_source(source: Source) -> None:
     """Register a source and its reader for the whole process. It replaces a source with the same name."""
     SOURCES[source.name] = source
     READERS[source.name] = source.reader
-    if isinstance(source, LiveSource):
-        LIVE_SOURCES[source.name] = source
-        OTHER_PORTS.update(source.ports)
-        if source.find_proxy is not None:
-            PROXY_FINDERS[source.name] = source.find_proxy
+    OTHER_PORTS.update(source.ports)
+    if source.find_proxy is not None:
+        PROXY_FINDERS[source.name] = source.find_proxy
 
 
 def member_source() -> MemberSource | None:
@@ -46,15 +43,15 @@ def is_message(observation: Observation) -> bool:
     return observation.kind is Kind.FRAME
 
 
-def source_of_scheme(scheme: str) -> LiveSource | None:
+def source_of_scheme(scheme: str) -> Source | None:
     """Return the source for a URL scheme in any case, such as `etcd`, or `etcds` for TLS.
 
     The result is None for the Helios source, and for a scheme that names no source, such as `https`.
     """
-    source = LIVE_SOURCES.get(scheme.lower()) or LIVE_SOURCES.get(scheme.lower().removesuffix("s"))
+    source = SOURCES.get(scheme.lower()) or SOURCES.get(scheme.lower().removesuffix("s"))
     return None if source is HELIOS else source
 
 
 def accepts_tokens(addresses: Sequence[Address]) -> bool:
     """Return whether the source of any of these addresses accepts a token instead of a username and password."""
-    return any(LIVE_SOURCES[address.source].accepts_tokens for address in addresses)
+    return any(SOURCES[address.source].accepts_tokens for address in addresses)

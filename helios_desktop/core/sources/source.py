@@ -4,10 +4,9 @@ A source has a folder of its own, and a plugin (`core/plugin.py`) adds each one 
 It produces observations; its reader turns them into the report of a member (`core/model/report.py`), live and in a
 replay alike. Each class below states what all sources of its kind guarantee:
 
-    Source               a name, a reader and its wording
-      LiveSource         has addresses, sessions and a connection check
-        GatewaySource    connects to a service in front of the cluster: Helios
-        MemberSource     connects to the members themselves: etcd
+    Source             a name, a reader, addresses, sessions and a connection check
+      GatewaySource    connects to a service in front of the cluster: Helios
+      MemberSource     connects to the members themselves: etcd
 """
 
 import random
@@ -15,7 +14,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Final, Protocol, runtime_checkable
+from typing import Any, Protocol, runtime_checkable
 
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.check_results import CheckStep
@@ -32,7 +31,6 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 
 Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
 """`GatewaySession.download_recording`"""
-STANDARD_INPUT: Final = Path("-")
 
 
 @dataclass(frozen=True)
@@ -200,52 +198,12 @@ class LocalAccess:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Wording:
-    """The texts that differ between sources.
-
-    Attributes:
-        address: The label of `ListedMember.address`.
-        begin: The first entry of the timeline; "" for the start of the monitor.
-        close: The label of the action that closes a recording.
-        no_graphs: The placeholder for missing graphs.
-        no_incidents: The title of a report without incidents.
-        no_writes: Says that there is no evidence about writes.
-        origin: What a report is based on; "" for the numbers of servers and messages.
-        steady: Says that no loss of the members `{}` is known during the time `{when}`.
-        steady_conjunction: The word that joins the names in `steady`.
-    """
-
-    address: str = "Raft"
-    begin: str = ""
-    close: str = "Close recording"
-    no_graphs: str = "No member metrics"
-    no_incidents: str = "No incidents"
-    no_writes: str = "No write was seen, so it is unknown whether writes worked."
-    origin: str = ""
-    steady: str = "{} took part {when}."
-    steady_conjunction: str = "and"
-
-
-@dataclass(frozen=True, kw_only=True)
 class Source:
-    """A kind of observations.
+    """A kind of server. Except for Helios, its name is the scheme of its addresses, with an additional “s” for TLS.
 
     Attributes:
         name: Identifies the source in recordings, so it must never change.
         reader: Translates the source's observations into member reports.
-        wording: The texts that are specific to this source.
-    """
-
-    name: str
-    reader: Reader[Any]
-    wording: Wording = Wording()
-
-
-@dataclass(frozen=True, kw_only=True)
-class LiveSource(Source):
-    """A kind of server. Except for Helios, its name is the scheme of its addresses, with an additional “s” for TLS.
-
-    Attributes:
         open_session: Prepares a session; its `run` connects.
         why_unsupported: Returns why this installation cannot connect to an address; None if it can.
         check_plan: Returns the steps of the connection check for an address, in order.
@@ -260,6 +218,8 @@ class LiveSource(Source):
         find_proxy: Chooses the proxy for an address; None for the rules of curl.
     """
 
+    name: str
+    reader: Reader[Any]
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
     check_plan: Callable[[Address], Sequence[CheckStep]]
     accepts_tokens: bool
@@ -275,7 +235,7 @@ class LiveSource(Source):
 
 
 @dataclass(frozen=True, kw_only=True)
-class GatewaySource(LiveSource):
+class GatewaySource(Source):
     """A source whose servers are services in front of the cluster.
 
     Attributes:
@@ -288,7 +248,7 @@ class GatewaySource(LiveSource):
 
 
 @dataclass(frozen=True, kw_only=True)
-class MemberSource(LiveSource):
+class MemberSource(Source):
     """A source whose servers are the members themselves. Its sessions call `on_members`, and respect `earlier`.
 
     Attributes:

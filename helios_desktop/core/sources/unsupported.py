@@ -17,7 +17,7 @@ class UnsupportedSession:
 
     Args:
         source: The `Source.name` of the address.
-        failure: The result of `LiveSource.why_unsupported`.
+        failure: The result of `Source.why_unsupported`.
         options: The session's name, clock and observation callback.
     """
 

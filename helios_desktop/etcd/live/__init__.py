@@ -12,7 +12,6 @@ from helios_desktop.core.sources.source import (
     ComparingSession,
     MemberSource,
     SessionOptions,
-    Wording,
 )
 from helios_desktop.etcd.addresses import NAME, PORTS, etcd_endpoints, find_proxy, parse_own_address
 from helios_desktop.etcd.distributions import DEFAULT_PORT
@@ -46,7 +45,6 @@ def _check_plan(address: Address) -> tuple[CheckStep, ...]:
 MEMBERS: Final = MemberSource(
     name=NAME,
     reader=READER,
-    wording=Wording(address="Client URL"),
     open_session=_open_session,
     why_unsupported=_why_unsupported,
     check_plan=_check_plan,

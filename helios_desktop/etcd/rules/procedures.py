@@ -5,7 +5,6 @@ from typing import Final
 _GUIDE: Final = "https://etcd.io/docs/v3.5/op-guide"
 
 BACK_UP: Final = f"{_GUIDE}/recovery/#snapshotting-the-keyspace"
-RESTORE: Final = f"{_GUIDE}/recovery/#restoring-a-cluster"
 COMPACT: Final = f"{_GUIDE}/maintenance/"
 FREE_SPACE: Final = f"{_GUIDE}/maintenance/#space-quota"
 REPAIR_DATA: Final = f"{_GUIDE}/data_corruption/"

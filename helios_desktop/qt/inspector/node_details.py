@@ -235,15 +235,14 @@ class NodeDetails(DetailsPage):
         return next((address for address in addresses if address.name == observer.name), None)
 
     def _addresses(self, node: NodeState) -> str:
-        lists_servers = self._view.state.lists_servers
+        member_address = node.address.removesuffix(":")
         rows = []
         if self.title != node.id:
             rows.append(("Name", node.id))
-        if not lists_servers:
-            rows.append(("Gateway", str(self._address() or "")))
-        rows.append((self._view.wording.address, node.address.removesuffix(":")))
-        if lists_servers:
-            rows.append(("Member ID", node.member_id))
+        if self._view.state.lists_servers:
+            rows += [("Client URL", member_address), ("Member ID", node.member_id)]
+        else:
+            rows += [("Gateway", str(self._address() or "")), ("Raft", member_address)]
         return lines([DetailLine(name, address) for name, address in rows if address], 120)
 
     def _copy_addresses(self) -> None:

@@ -1,7 +1,6 @@
 """A row below the header for a problem, with its cause, the next step and details to copy; or for a saved file."""
 
 import html
-import textwrap
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
@@ -37,7 +36,6 @@ from helios_desktop.qt.wording.connection_text import (
     set_aside_text,
 )
 
-_MAX_REMARKS_LENGTH: Final = 400
 _CONFIRMATION_MS: Final = 8_000
 """A confirmation is shown for this long. It does not stay, because it hides rows, and perhaps a problem."""
 
@@ -59,7 +57,7 @@ class Banner(QFrame):
         self._error = ""
         self._confirmation: tuple[str, Path | None] | None = None
         self._confirmation_timer = QTimer(self, singleShot=True, interval=_CONFIRMATION_MS)
-        self._remarks: tuple[str, ...] = ()
+        self._remark = ""
 
         self._cause_and_step = ("", "")
         self._details = ""
@@ -173,7 +171,7 @@ class Banner(QFrame):
         self.reset_problems()
         self._error = ""
         self._confirmation = None
-        self._remarks = self._view.source.config.remarks if self._view.source else ()
+        self._remark = self._view.source.config.remark if self._view.source else ""
 
     # Choosing the message
 
@@ -193,8 +191,8 @@ class Banner(QFrame):
             self._show(Health.CRITICAL, self._error, "", self.dismiss)
         elif self._view.is_covered:  # a problem of the cluster would mislead on another page
             self.hide()
-        elif self._remarks and problem is None:
-            self._show_remarks()
+        elif self._remark and problem is None:
+            self._show(Health.UNKNOWN, self._remark, "", self.dismiss, symbol="document")
         elif problem is not None and needs_sign_in(problem.observer):
             self._show_problem(problem)
         elif source is not None and recording is not None and recording.problem:
@@ -218,12 +216,6 @@ class Banner(QFrame):
             self._show(Health.HEALTHY, "", message, self.dismiss)
         else:
             self._show(Health.HEALTHY, "", message, self.open_file, self.dismiss)
-
-    def _show_remarks(self) -> None:
-        first, *others = self._remarks
-        more = textwrap.shorten(" ".join(others), _MAX_REMARKS_LENGTH, placeholder=" … The details have the rest.")
-        self._show(Health.UNKNOWN, first, more, self.dismiss, symbol="document")
-        self._details = "\n".join(self._remarks)
 
     def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
@@ -347,7 +339,7 @@ class Banner(QFrame):
         if not self.save_as_new.isHidden() and monitor is not None and monitor.doubt:
             self._dismissed_doubts.append(monitor.doubt)
         if not self._error:
-            self._remarks = ()
+            self._remark = ""
         self._error = ""
         self.refresh()
 

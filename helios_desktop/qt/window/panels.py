@@ -49,12 +49,6 @@ _SPLIT: Final = "splitter"
 """This is the group of settings with the graphs' share of the splitter, by its orientation."""
 
 
-def _splitter() -> QSplitter:
-    splitter = QSplitter(Qt.Orientation.Vertical, handleWidth=3, childrenCollapsible=False)
-    splitter.setProperty("kind", "panes")
-    return splitter
-
-
 class Panels(QWidget):
     """The page that shows one cluster: node cards, graphs, timeline and side panel.
 
@@ -95,7 +89,8 @@ class Panels(QWidget):
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view.navigator, settings, self._main)
-        self.splitter = _splitter()
+        self.splitter = QSplitter(Qt.Orientation.Vertical, handleWidth=3, childrenCollapsible=False)
+        self.splitter.setProperty("kind", "panes")
         self._graphs_pane = QWidget()
         self._lists_pane = QWidget()
         self._is_wide: bool | None = None

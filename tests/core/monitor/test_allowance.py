@@ -32,7 +32,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live import MEMBERS
 from helios_desktop.etcd.live.responses import MEMBER_LIST, STATUS
@@ -103,7 +103,7 @@ async def watched(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
     """A running monitor, whose first member is connected."""
     watched = Watched()
     # The fake session has only the methods that the monitor calls here.
-    monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
+    monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
     async with in_background(watched.monitor.run(), "monitor"):
         await asyncio.sleep(0)
         live = ConnectionChange(Phase.LIVE, source="etcd")
@@ -198,7 +198,7 @@ async def test_stop_just_after_a_member_sent_too_much_reports_no_error(monkeypat
     for turns in range(4):
         watched = Watched()
         # The fake session has only the methods that the monitor calls here.
-        monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
+        monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
         async with in_background(watched.monitor.run(), "monitor"):
             while not (watched.sessions and watched.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)

@@ -85,7 +85,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
 
 @pytest.mark.slow
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: FakeCluster) -> None:
-    live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
+    live.monitor.config = replace(live.monitor.config, remark="About this cluster.")
     show(watching.view, None)
     show(watching.view, live.monitor)
     choose_action(watching.commands["clusters.all"])

@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE
 Scheme = Literal["http", "https", "ssh"]
 
 OTHER_PORTS: Final[set[int]] = set()
-"""These are all `LiveSource.ports`. On these, the address of a Helios gateway needs `ws://` or `wss://`."""
+"""These are all `Source.ports`. On these, the address of a Helios gateway needs `ws://` or `wss://`."""
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 FindProxy = Callable[[Address], tuple[str, str]]
 """Returns the name and the value of the variable with the proxy for an address; ("", "") for none."""
 PROXY_FINDERS: Final[dict[str, FindProxy]] = {}
-"""This maps the name of each source to its `LiveSource.find_proxy`."""
+"""This maps the name of each source to its `Source.find_proxy`."""
 _CURL_VARIABLES: Final = {
     "http": ("http_proxy", "all_proxy", "ALL_PROXY"),  # curl ignores HTTP_PROXY, which a CGI request can set
     "https": ("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"),
