@@ -62,7 +62,7 @@ async def test_live_recording_keeps_incidents(command: str) -> None:
     assert await run(f"{command} {LIVE} --out output".split()) == 0
 
     output = (await asyncio.to_thread(Path("output").read_text, "utf-8")).lower()
-    assert "n2 was probably down" in output
+    assert "n2 and n3 were probably down" in output
     assert "damaged wal" in output
 
 

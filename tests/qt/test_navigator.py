@@ -6,6 +6,7 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from msgspec import structs
 from PySide6.QtCore import QMimeData, QPoint, QPointF, Qt, QUrl
 from PySide6.QtGui import QDropEvent
 from PySide6.QtTest import QTest
@@ -267,9 +268,10 @@ async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incide
 ) -> None:
     incident = write_example(path := tmp_path / "example.helios")
     window.view.navigator.open_file(await open_replay(path, fake.monitor.config))
-    window.view.navigator.open_worst_incident()
+    unloaded = structs.replace(incident, subject="not in memory", is_closed=False)
+    window.view.navigator.open_incident(unloaded)
     window.view.navigator.follow_clusters([host.open(FakeCluster(name="other"))])
-    await until(lambda: window.view.incident == incident)
+    await until(lambda: window.view.incident == unloaded)
 
 
 # Opening

@@ -216,9 +216,9 @@ class FakeHost:
         """Remove it from the open clusters."""
         self.opened = tuple(other for other in self.opened if other is not cluster)
 
-    async def open_recording(self, *paths: Path) -> None:
+    async def open_recording(self, path: Path) -> None:
         """Write it down."""
-        self.recordings += paths
+        self.recordings.append(path)
         if self.error:
             raise RecordingError(self.error)
 

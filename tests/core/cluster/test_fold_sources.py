@@ -13,7 +13,6 @@ from helios_desktop.core.model.observation import (
     Observation,
     Phase,
     connection_observation,
-    tick,
 )
 from helios_desktop.core.model.report import (
     Capabilities,
@@ -80,13 +79,3 @@ def test_checkpoint_restores_the_memory_with_the_type_of_its_source(driver: Fold
     for wrong in (replace(driver.observer("a:1"), source="gone"), replace(driver.observer("a:1"), memory={"texts": 1})):
         with pytest.raises(CheckpointError):
             restore(store(replace(driver.state, observers={"a:1": wrong})))
-
-
-def test_condition_that_a_source_proves_is_a_finding_until_it_is_taken_back(driver: FoldDriver) -> None:
-    driver.text("a:1", "a orders b stranger", Kind.REST)
-    driver.see(tick(driver.now_ns))
-    assert [(item.cause, item.nodes, item.text) for item in driver.state.health.findings] == [("frozen", ("b",), "So.")]
-    assert [incident.cause for incident in driver.state.open_incidents] == ["frozen"]
-    driver.text("a:1", "a orders", Kind.REST)
-    driver.see(tick(driver.now_ns))
-    assert not driver.state.health.findings

@@ -67,7 +67,6 @@ def test_worst_fault_is_shown_for_the_time_of_its_row_and_a_lesser_one_keeps_the
         (40, 50, "a, b down"),
         (50, 100, "b down"),
     ]
-    assert bars(lanes.of_cluster()) == [(3, 5, "no writes")]
 
 
 def test_removed_member_has_a_lane_only_in_its_time() -> None:

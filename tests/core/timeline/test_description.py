@@ -67,15 +67,11 @@ def test_each_rule_has_a_description(cause: str, nodes: tuple[str, ...]) -> None
     check_wording(describe_incident(incident, ClusterState(), UTC))
 
 
-@pytest.mark.parametrize(
-    ("clue", "words"),
-    [("stopped:crashed", "crashed"), ("stopped:reported", "was not running, as its gateway reported")],
-)
-def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(clue: str, words: str) -> None:
-    clues = (Clue(kind=clue, node="n1"),)
+def test_reported_stop_does_not_suggest_lost_machine() -> None:
+    clues = (Clue(kind="stopped:reported", node="n1"),)
     incident = incident_of(cause="stopped", nodes=("n1",), since_ns=NS)
     description = describe_incident(replace(incident.cut_off(9 * NS), clues=clues), ClusterState(), UTC)
-    assert description.why.endswith(f" {words}.")
+    assert description.why.endswith(" was not running, as its gateway reported.")
     assert description.steps
     assert not any("power loss" in step.why or "machine" in step.what for step in description.steps)
 

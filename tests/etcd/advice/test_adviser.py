@@ -86,13 +86,6 @@ def test_after_data_loss_the_earlier_backups_are_kept() -> None:
     assert first.command == ""
 
 
-def test_replacing_a_member_defers_to_its_distribution() -> None:
-    last = steps_for("damaged_wal", ["c"], FakeEtcdCluster(calm_s=1).state)[-1]
-    assert ("k3s" in last.why) is True
-    assert last.command == ""
-    assert last.link == procedures.REPLACE_MEMBER
-
-
 def commands_after_checkpoint(tool: ToolAccess, address: str = "b:1") -> list[str]:
     """Return the commands of all rules for a checkpoint whose author has chosen these values."""
     state = FakeEtcdCluster(calm_s=1).state

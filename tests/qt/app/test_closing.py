@@ -118,9 +118,9 @@ async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWind
 async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
     window: MainWindow, host: WindowHost, tmp_path: Path
 ) -> None:
-    write_example(path := tmp_path / "example.helios")
+    incident = write_example(path := tmp_path / "example.helios")
     await host.open_recording(path)
-    window.view.navigator.open_worst_incident()
+    window.view.navigator.open_incident(incident)
     await until(window.panels.why.isVisible)
     press(window, "Esc, Esc, Esc")
     assert seen(window)[1] == "Close recording"

@@ -115,7 +115,7 @@ async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp
     incident = write_example(tmp_path / "slow.helios")
     window.show()
     await host.open_recording(tmp_path / "slow.helios")
-    window.view.navigator.open_worst_incident()
+    window.view.navigator.open_incident(incident)
     await arrived(window)
     assert window.view.incident == incident
     await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)

@@ -34,7 +34,7 @@ def paint(state: ClusterState, *rows: Row, node: str = NAMES[0]) -> tuple[QImage
     lanes = Lanes()
     scale = TimeScale(GUTTER * NS, WIDTH * NS, WIDTH - GUTTER)
     lanes.update([GraphPeriod(0, 1_200 * NS, state, SeriesStore())], fault_bars(rows), scale)
-    lanes.arrange([node], has_cluster_lane=False)
+    lanes.arrange([node])
     return painted(lambda painter: lanes.paint(painter, STYLE, GUTTER))
 
 

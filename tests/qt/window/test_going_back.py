@@ -14,6 +14,7 @@ from helios_desktop.qt.navigator import SelectedTime
 from helios_desktop.qt.viewpoint import MIN_RANGE_S, Viewpoint, bounded
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
+from tests.support.incidents import incident_of
 from tests.support.qt import user
 from tests.support.qt.graphs import drawn, place
 from tests.support.qt.steps import arrived, click_time, loaded
@@ -92,7 +93,7 @@ async def test_click_inside_a_fault_selects_its_row_and_not_the_nearest(
 
 @pytest.mark.slow
 async def test_incident_that_was_still_loading_does_not_open_after_going_live(window: MainWindow) -> None:
-    window.view.navigator.open_worst_incident()
+    window.view.navigator.open_incident(incident_of(cause="stopped", nodes=("node1",), since_ns=1))
     user.press(window, "Ctrl+L")
     await window.view.navigator._tasks.wait()
     assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)

@@ -14,7 +14,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.playback.saving_dialogs import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.simulation.engine.faults import Heal, Partition, Start, Stop
+from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt.graphs import drawn, lane_y, place, tip
 from tests.support.qt.simulated import FakeDemoCluster
@@ -228,24 +228,6 @@ async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWin
     await until(lambda: len(timeline.incidents()) == 2)
     assert timeline.header.newer.isVisible() is True
     assert window.view.is_present is False
-
-
-@pytest.mark.slow
-async def test_recording_opens_at_its_outage_and_not_at_a_later_fault(window: MainWindow, tmp_path: Path) -> None:
-    made = FakeDemoCluster(appender=await open_recorder(tmp_path / "demo.journal"))
-    await made.run(15)
-    for fault, seconds in ((Stop, 20), (Start, 70)):
-        await made.fault(fault("node1"))
-        await made.fault(fault("node2"))
-        await made.run(seconds)
-    await made.fault(Stop("node1" if made.leader == "node2" else "node2"))
-    await made.run(20)
-    assert made.fake.monitor.state.open_incidents
-    await written(made.fake)
-    show(window.view, made.fake.monitor)
-    window.view.navigator.open_worst_incident()
-    await arrived(window)
-    assert 15 <= window.view.now_ns // NS - START_S <= 40
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
 from helios_desktop import qt
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.widgets.buttons import ToolButton
-from helios_desktop.qt.widgets.dialogs import FilesDialog
+from helios_desktop.qt.widgets.dialogs import OpenFileDialog
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.tools.gallery.panels import SHOWN
@@ -46,7 +46,7 @@ async def test_every_panel_and_every_dialog_is_in_the_gallery(hidden_window: Mai
     load_every_module()
     shown = {panel.kind for panel in SHOWN}
     dialogs = {kind for kind in kinds_of(QDialog) if kind.__module__.startswith(qt.__name__)}
-    assert dialogs - {FilesDialog} <= shown  # the system draws that one
+    assert dialogs - {OpenFileDialog} <= shown  # the system draws that one
     public = (part for name, part in vars(hidden_window.panels).items() if not name.startswith("_"))
     parts = {type(part) for part in public if isinstance(part, QWidget)}
     assert {kind for kind in parts if not issubclass(kind, ToolButton | DetailsPage | DemoPanel | QSplitter)} <= shown

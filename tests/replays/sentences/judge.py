@@ -3,7 +3,6 @@
 import math
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import pairwise
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -89,16 +88,14 @@ def _no_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]:
 def _reported_leaders(states: Sequence[ClusterState]) -> dict[str, list[Period]]:
     """Return when a status said that its own node or another one led."""
     leaders = _no_leaders(states)
-    for state, next_state in pairwise(states):
+    for state in states[:-1]:
         for observer in state.observers.values():
             if not observer.report.statuses:
                 continue
             status = observer.report.statuses[-1]
             leader = observer.node if status.role is Role.LEADER else status.leader
-            # A log has only the changes, so its status holds until the next one.
-            until_ns = next_state.now_ns if observer.capabilities.has_hindsight else status.at_ns
             if leader:
-                leaders.setdefault(leader, []).append(Period(status.at_ns / NS, until_ns / NS))
+                leaders.setdefault(leader, []).append(Period(status.at_ns / NS, status.at_ns / NS))
     return leaders
 
 

@@ -68,6 +68,5 @@ EFFECTS: Final = frozenset(
         "slow_writes",
         "leader_change",
     }
-    | {"slow_requests", "failed_requests", "failed_handshakes"}
 )
 """These say what was observed, and not why. They blame no member, and are never a wrong cause."""
