@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from helios_desktop.core.cluster.rules.commands import address_arguments, fill, host_login, over_ssh
+from helios_desktop.core.cluster.rules.commands import address_arguments, fill, on_host
 from helios_desktop.core.cluster.rules.rule import ON_HOST, ToolQuery
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.report import Role
@@ -23,7 +23,7 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
     server = _best_server(state, nodes)
     programs = advice_programs(server.capabilities, period)
     command = fill(template, programs | address_arguments(state, node) | {"period": period})
-    return over_ssh(host_login(state, node) if template.startswith(ON_HOST) else (), command)
+    return on_host(command, state, node) if template.startswith(ON_HOST) else command
 
 
 def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:

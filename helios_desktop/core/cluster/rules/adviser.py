@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.rules.commands import address_arguments, fill, host_login, over_ssh
+from helios_desktop.core.cluster.rules.commands import address_arguments, fill, on_host
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Step
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.report import MemberReport
@@ -32,7 +32,8 @@ class Adviser:
         arguments = address_arguments(state, node) | {"period": period}
 
         def command(template: str) -> str:
-            return over_ssh(host_login(state, node) if template.startswith(ON_HOST) else (), fill(template, arguments))
+            line = fill(template, arguments)
+            return on_host(line, state, node) if template.startswith(ON_HOST) else line
 
         return [step._replace(command=command(step.command), link=self.url(step.link)) for step in steps]
 

@@ -5,7 +5,7 @@ Each value in them is checked when it is shown: the state can come from the chec
 
 import re
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Final
 
 from helios_desktop.core.cluster.rules.rule import ON_HOST
@@ -38,16 +38,6 @@ def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
     return {"host": host} | ({"port": port, "endpoint": endpoint} if port.isdecimal() else {})
 
 
-def host_login(state: ClusterState, node: str) -> tuple[str, ...]:
-    """Return `(host,)`, the arguments with which `over_ssh` reaches the machine of the member `node`.
-
-    The result is empty if the host is unknown, a loopback address, or not safe for a shell.
-    """
-    host = host_of(state, node)
-    is_loopback = host in ("localhost", "::1") or host.startswith("127.")
-    return (host,) if PLAIN_HOST.fullmatch(host) and not is_loopback else ()
-
-
 def fill(template: str, arguments: Mapping[str, str]) -> str:
     """Return a `Step.command` with its placeholders filled in, and without `ON_HOST`; "" if a value is missing.
 
@@ -61,16 +51,16 @@ def fill(template: str, arguments: Mapping[str, str]) -> str:
         return ""
 
 
-def over_ssh(login: Sequence[str], command: str) -> str:
-    """Return a shell command line that runs a command through ssh.
+def on_host(command: str, state: ClusterState, node: str) -> str:
+    """Return a shell command line that runs `command` on the machine of the member `node`, through ssh.
 
-    Args:
-        login: The arguments of ssh, as from `host_login`. If empty, `command` is returned unchanged.
-        command: The remote command, which is quoted as needed; "" returns "".
+    The command is returned unchanged if it is empty, or if the host is unknown, local or not safe for a shell.
     """
-    if not (login and command):
+    host = host_of(state, node)
+    is_loopback = host in ("localhost", "::1") or host.startswith("127.")
+    if not command or is_loopback or not PLAIN_HOST.fullmatch(host):
         return command
     if not _PLAIN_WORDS.fullmatch(command):
         # Double quotes are easier to read, but the shell expands these characters within them.
         command = f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command)
-    return f"ssh {shlex.join(login)} {command}"
+    return f"ssh {shlex.quote(host)} {command}"
