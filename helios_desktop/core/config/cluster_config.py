@@ -6,13 +6,15 @@ from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
-from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.model.observation import Cause, Observation
+from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
+from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.scope import Destination, Scope, destinations_of
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.pace import Throttle
 from helios_desktop.core.sources.registry import accepts_tokens
@@ -46,6 +48,7 @@ class ClusterConfig:
         colour: The label's colour as `#rrggbb`; "" for the default.
         topics: What to subscribe to.
         tls: The certificates and verification settings.
+        skips_verify_once: `tls.skips_verify` comes from the command line, so the next start must not restore it.
         allows_plain_text: Whether secrets can be sent unencrypted to another machine.
         opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
         follows_members: Open one session per member with `?node=`, also for members that are added later. Only the
@@ -75,6 +78,7 @@ class ClusterConfig:
     colour: str = ""
     topics: frozenset[Topic] = ALL_TOPICS
     tls: Tls = field(default_factory=Tls)
+    skips_verify_once: bool = field(default=False, compare=False)
     allows_plain_text: bool = False
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     follows_members: bool = False
@@ -105,7 +109,13 @@ class ClusterConfig:
         return replace(self, name=other.name, environment=other.environment, colour=other.colour)
 
     def endpoint(self, address: Address) -> Endpoint:
-        """Return how to connect to one server of this cluster."""
+        """Return how to connect to one server. Every connection gets its credentials here, within their scope.
+
+        Raises:
+            CallError: The server is outside the scope (`Cause.UNAPPROVED`).
+        """
+        if not self.is_approved(address):
+            raise CallError(Failure(Cause.UNAPPROVED, "; ".join(self.scope_changes)))
         return Endpoint(
             address,
             self.credentials,
@@ -126,30 +136,72 @@ class ClusterConfig:
         """Whether the user must sign in before connecting: the servers use tokens, and the login lacks its password."""
         return accepts_tokens(self.addresses) and self.credentials.has_login and not self.credentials.password
 
+    # Credential scope
 
-async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Credentials | None:
-    """Load the password and the token of a saved cluster. This can wait for the user to unlock the keyring.
+    @property
+    def destinations(self) -> frozenset[Destination]:
+        """The hosts of `addresses`, with their TLS settings."""
+        return destinations_of(self.addresses, self.tls)
 
-    Returns:
-        The credentials, which are empty if the cluster has neither a username nor a token. None if it has a username
-        but no saved secret, so that the user must be asked. A cluster whose `id` is "" has no secrets.
-    """
-    if not saved_cluster.needs_secret:
-        return Credentials()
+    @property
+    def scope(self) -> Scope:
+        """The scope of the credentials. Unrestricted credentials were given for exactly `destinations`."""
+        return self.credentials.scope or Scope(self.destinations)
 
-    token = None
-    password = None
-    if saved_cluster.id:
-        token = await secrets.get(saved_cluster.id, "token")
-        if saved_cluster.username:
-            password = await secrets.get(saved_cluster.id, "password")
+    @property
+    def unapproved(self) -> list[Destination]:
+        """The destinations that need the user's approval before they receive a secret, sorted by host."""
+        if not self.credentials.has_secret:
+            return []
+        return sorted(destination for destination in self.destinations if not self.scope.allows(destination))
 
-    if password is not None:
-        return Credentials(saved_cluster.username, password, token or "")
-    if saved_cluster.username and token is None:
-        return None
-    # Without the password the user cannot log in, so only the token is used.
-    return Credentials(token=token or "")
+    @property
+    def scope_changes(self) -> list[str]:
+        """A description of each `unapproved` destination."""
+        return [self.scope.describe_change(destination) for destination in self.unapproved]
+
+    def is_approved(self, address: Address) -> bool:
+        """Return whether a server may receive the credentials.
+
+        A discovered etcd member may, if all the servers that could have listed it are approved.
+        """
+        if self.credentials.scope is None or not self.credentials.has_secret:
+            return True
+        is_discovered = address not in self.addresses and not address.is_helios
+        return not self.unapproved if is_discovered else self.scope.allows(Destination.of(address, self.tls))
+
+    def scoped_credentials(self, approved: Iterable[Destination] = ()) -> Credentials:
+        """Return the credentials for use in a changed configuration: limited to `scope` and the newly `approved`."""
+        return replace(self.credentials, scope=self.scope | Scope(frozenset(approved)))
+
+    def with_approval(self, destinations: Iterable[Destination]) -> "ClusterConfig":
+        """Return a copy whose credentials may also be sent to destinations that the user has just approved."""
+        return replace(self, credentials=self.scoped_credentials(destinations))
+
+    def with_addresses(self, addresses: Iterable[Address]) -> "ClusterConfig":
+        """Return a copy with further addresses. Their hosts are not approved for the credentials."""
+        places = {address.place for address in self.addresses}
+        new_addresses = (address for address in addresses if address.place not in places)
+        return replace(self, addresses=(*self.addresses, *new_addresses), credentials=self.scoped_credentials())
+
+    def with_reloaded(self, credentials: Credentials) -> "ClusterConfig":
+        """Return a copy with the result of `read_credentials`. This run's approvals last until the secret changes."""
+        scope = credentials.scope
+        if scope is None:
+            scope = self.scope
+        elif credentials == self.credentials:
+            scope |= self.scope
+        return replace(self, credentials=replace(credentials, scope=scope))
+
+
+def saved_destinations(saved_cluster: SavedCluster) -> frozenset[Destination]:
+    """Return the hosts of a saved cluster with its TLS settings; none if an address or the server name is invalid."""
+    try:
+        tls = replace(saved_cluster.tls, server_name=parse_server_name(saved_cluster.tls_server_name))
+        addresses = parse_addresses("\n".join(saved_cluster.addresses))
+    except AddressError:
+        return frozenset()
+    return destinations_of(with_tls(addresses, tls), tls)
 
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:

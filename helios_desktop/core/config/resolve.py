@@ -11,13 +11,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.config.cluster_config import (
-    ClusterConfig,
-    check_tls_files,
-    load_credentials,
-    with_tls,
-)
-from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
+from helios_desktop.core.config.cluster_config import ClusterConfig, check_tls_files, with_tls
+from helios_desktop.core.config.credential_store import CredentialStore
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters, absolute_path
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name, split_addresses
@@ -32,6 +28,7 @@ from helios_system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name
+_DEFAULTS: Final = SavedCluster(id="", name="", addresses=())
 _HTTPS_PORT: Final = 443
 _MAX_SECRET_BYTES: Final = 64 * 1024
 
@@ -92,6 +89,22 @@ class MissingLoginError(InvalidSourceError):
     """The cluster needs a login, and a part of it is missing."""
 
 
+class ApprovalNeededError(InvalidSourceError):
+    """A stored secret is not approved for all hosts and TLS settings of its cluster.
+
+    Attributes:
+        config: The resolved cluster, for a caller that can ask the user. It withholds the secret until then.
+    """
+
+    def __init__(self, config: ClusterConfig) -> None:
+        super().__init__(
+            f"Approval needed: the stored password or token of “{config.name}” was not sent "
+            f"({'; '.join(config.scope_changes)}). Open the cluster in the app to approve this, or supply the secret "
+            f"with --password-file, --token-file, {_PASSWORD_VARIABLE} or {_TOKEN_VARIABLE}."
+        )
+        self.config = config
+
+
 async def resolve_cluster(
     source: SourceOptions,
     *,
@@ -117,6 +130,7 @@ async def resolve_cluster(
 
     Raises:
         MissingLoginError: A password has no username, or a username has neither a secret nor a `prompt`.
+        ApprovalNeededError: A host or a TLS setting is outside the scope of the stored secret.
         InvalidOptionError: An option is wrong.
         InvalidSourceError: The name or an address is wrong, or the user declined the prompt.
         ResolveError: A file cannot be used. This is the base class of the others.
@@ -124,7 +138,7 @@ async def resolve_cluster(
     saved_cluster = _saved_cluster(source.name, saved_clusters)
     if saved_cluster is None:
         source, environment = await _with_local_access(source, environment)
-    saved = saved_cluster or SavedCluster(id="", name="", addresses=())  # without one, the defaults apply
+    saved = saved_cluster or _DEFAULTS
 
     tls = _tls(source, saved)
     addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
@@ -137,7 +151,8 @@ async def resolve_cluster(
     username = source.username or saved.username
     # Without a username, secrets in the environment are not for a source that has no tokens.
     secret_variables = environment if username or accepts_tokens(addresses) else {}
-    find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, secrets)
+    store = CredentialStore(saved_clusters, secrets)
+    find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, store)
     with _unusable_files(source, is_logged=is_unattended):
         check_tls_files(addresses, tls)
     credentials: Credentials | None = Credentials()
@@ -163,11 +178,14 @@ async def resolve_cluster(
         login_path=saved.login_path,
         saved_id=saved.id,
         tls=tls,
+        skips_verify_once=source.insecure_skip_tls_verify,
         allows_plain_text=allows_plain_text,
         metrics_port=source.metrics_port or saved.metrics_port,
         is_unattended=is_unattended,
         read_credentials=partial(_read_again, source, find_credentials) if can_secrets_change else None,
     )
+    if config.unapproved:
+        raise ApprovalNeededError(config)
     if config.skips_verify:
         _log.warning("%s: %s %s", short_name(addresses), NOT_VERIFIED, NOT_VERIFIED_ADVICE)
     return config
@@ -191,13 +209,18 @@ async def _find_credentials(
     username: str,
     environment: Mapping[str, str],
     saved_cluster: SavedCluster | None,
-    secrets: Secrets,
+    store: CredentialStore,
 ) -> Credentials | None:
     credentials = _given_credentials(source, username, environment)
     # The keyring has the secrets of the saved user only.
     if credentials is None and saved_cluster is not None and username == saved_cluster.username:
-        return await load_credentials(saved_cluster, secrets)
-    return credentials
+        credentials = await store.load(saved_cluster)
+    if credentials is None or credentials.scope is None:
+        return credentials
+
+    # An explicit TLS option is consent to that option, for this run only.
+    options = _tls(source, _DEFAULTS)
+    return replace(credentials, scope=credentials.scope.with_options(options))
 
 
 async def _read_again(source: SourceOptions, find: Callable[[], Awaitable[Credentials | None]]) -> Credentials | None:
@@ -320,7 +343,7 @@ def _tls(source: SourceOptions, saved: SavedCluster) -> Tls:
         raise InvalidOptionError("A private key needs its certificate: add --cert FILE.")
 
     return Tls(
-        ca_file=str(source.ca_file or saved.tls.ca_file),
+        ca_file=absolute_path(str(source.ca_file or saved.ca_file)),
         cert_file=str(source.cert_file or saved.tls.cert_file),
         key_file=str(source.key_file or "") if source.cert_file else saved.tls.key_file,
         server_name=_server_name(source, saved),

@@ -13,10 +13,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, Literal, Protocol, TypeVar
 
-SecretKind = Literal["password", "token"]
+SecretKind = Literal["password", "token", "scope"]
 T = TypeVar("T")
 
-KINDS: Final[tuple[SecretKind, ...]] = ("password", "token")
+KINDS: Final[tuple[SecretKind, ...]] = ("password", "token", "scope")
 SERVICE: Final = "helios-desktop"
 REAL_KEYRINGS: Final = frozenset(
     {
@@ -135,6 +135,11 @@ class Secrets:
     def is_persistent(self) -> bool:
         """Whether secrets are still there after a restart. False before `prepare`, and after a failed write."""
         return self._keyring is not None and not self._has_write_failed
+
+    @property
+    def is_file_backed(self) -> bool:
+        """Whether the secrets are systemd's credential files. False before `prepare`."""
+        return isinstance(self._keyring, ServiceCredentials)
 
     @property
     def where(self) -> str:

@@ -11,9 +11,11 @@ from helios_desktop.core.sources.check_results import (
     CheckResult,
     CheckStep,
     Outcome,
+    failed,
     step_name,
 )
 from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.timestamps import NS, EpochNs
 
@@ -45,14 +47,20 @@ async def check(
         status_within_s: How long to wait for the first status.
 
     Yields:
-        One result per step of `check_plan`, as soon as it is known.
+        One result per step of `check_plan`, as soon as it is known. An unapproved server has a single, failed result.
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
     from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above
 
     gateway = address.host_and_port
     failed_step: CheckStep | None = None
-    async with prepare_steps(config.endpoint(address), now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
+    try:
+        endpoint = config.endpoint(address)
+    except CallError as error:
+        yield CheckResult(gateway, CheckStep.ADDRESS, took_s=0.0, **asdict(failed(error.failure)))
+        return
+
+    async with prepare_steps(endpoint, now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
         for step in check_plan(address):
             if failed_step is not None:
                 reason = f"Skipped: “{step_name(failed_step)}” failed."

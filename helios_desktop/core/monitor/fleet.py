@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.histories import ClusterKey, key_of
 from helios_desktop.core.monitor.monitor import Monitor
@@ -54,6 +55,13 @@ class OpenCluster:
         Use it for display, because it includes any cluster name and label that a gateway has reported.
         """
         return self.config if self.monitor is None else self.monitor.config
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether the monitor has at least one working connection."""
+        if self.monitor is None or self.is_dead:
+            return False
+        return any(observer.connection.phase in RECEIVING for observer in self.monitor.state.observers.values())
 
     @property
     def key(self) -> ClusterKey:
@@ -182,7 +190,8 @@ class Fleet:
         """Give new settings to the running monitor, or replace it if it cannot adopt them."""
         is_retry = self._allow_typed_password(config)
         continues = not is_retry and self._is_running(opened) and _try_to_continue(opened, config)
-        opened.config = replace(config, former_addresses=opened.config.addresses)
+        skips_verify_once = config.skips_verify_once or opened.config.skips_verify_once
+        opened.config = replace(config, former_addresses=opened.config.addresses, skips_verify_once=skips_verify_once)
         if continues:
             self._notify()
         else:
@@ -301,15 +310,12 @@ def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
     if wanted.saved_id:
         return wanted
 
-    present_places = key_of(present).places
-    new_addresses = tuple(address for address in wanted.addresses if address.place not in present_places)
-    adds_nothing = not new_addresses and wanted.credentials.is_anonymous
-    if adds_nothing and (present.saved_id or not present.credentials.is_anonymous):
-        return present
-
-    # A new address never gets the present login.
+    merged = present.with_addresses(wanted.addresses)
+    if wanted.credentials.is_anonymous and (present.saved_id or not present.credentials.is_anonymous):
+        return merged
     if present.saved_id:
-        return replace(present, addresses=present.addresses + new_addresses, credentials=wanted.credentials)
+        scope = present.scope | wanted.scope
+        return replace(merged, credentials=replace(wanted.credentials, scope=scope), read_credentials=None)
     return wanted
 
 
@@ -320,6 +326,8 @@ def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
     if monitor is None:
         return present == config
     if replace(present.named_like(config), addresses=config.addresses) != config:
+        return False
+    if any(monitor.config.is_approved(address) != config.is_approved(address) for address in present.addresses):
         return False
     if present.addresses != config.addresses and not monitor.add_gateways(config):
         return False

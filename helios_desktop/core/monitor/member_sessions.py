@@ -1,7 +1,6 @@
 """The sessions of one monitor: one per address, and one per member that is found, each within its limits."""
 
 import asyncio
-import dataclasses
 import logging
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -36,11 +35,12 @@ from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.retry import Retries
 from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.rejected_session import RejectedSession
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
-from helios_desktop.core.sources.unsupported import UnsupportedSession
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name, keep_running, run_until_first_end
 
@@ -71,6 +71,7 @@ class _Target(NamedTuple):
     address: Address
     node: str | None
     credentials: Credentials
+    is_approved: bool
 
 
 class MemberSessions:
@@ -202,10 +203,11 @@ class MemberSessions:
         if credentials is None or self._group is None:
             return
 
-        self._owner.config = dataclasses.replace(self._owner.config, credentials=credentials)
+        config = self._owner.config.with_reloaded(credentials)
+        self._owner.config = config
         for name in sorted(self._retries.waiting.keys() & self.by_name.keys()):
             target = self._targets[name]
-            if target.credentials != credentials:
+            if target.credentials != credentials or target.is_approved != config.is_approved(target.address):
                 _log.warning("%s: connecting with the new credentials", name)
                 self._refused.allow(credentials)
                 self.by_name.pop(name).stop()
@@ -287,7 +289,7 @@ class MemberSessions:
         source = SOURCES[address.source]
         self._session_ends[name] = asyncio.get_running_loop().create_future()
         self._allowances[name] = Allowance(source.max_bytes_per_minute)
-        self._targets[name] = _Target(address, node, config.credentials)
+        self._targets[name] = _Target(address, node, config.credentials, config.is_approved(address))
 
         observer = self._owner.state.observers.get(name)
         can_be_relayed = len(config.addresses) == 1 and node is None
@@ -310,8 +312,11 @@ class MemberSessions:
             on_relayed=self._on_relayed,
         )
         if failure := source.why_unsupported(address):
-            return UnsupportedSession(source.name, failure, options)
-        return source.open_session(config.endpoint(address), options)
+            return RejectedSession(source.name, failure, options)
+        try:
+            return source.open_session(config.endpoint(address), options)
+        except CallError as error:
+            return RejectedSession(source.name, error.failure, options)
 
     def stop(self, name: str) -> None:
         """Stop and remove the session with this observer name. Raises `KeyError` if it is not in `by_name`."""

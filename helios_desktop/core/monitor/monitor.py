@@ -325,7 +325,7 @@ class Monitor:
         if not (has_session_per_address and keeps_all_addresses):
             return False
 
-        self.config = dataclasses.replace(self.config, addresses=config.addresses)
+        self.config = dataclasses.replace(self.config, addresses=config.addresses, credentials=config.credentials)
         self._sessions.start(self._group)
         return True
 

@@ -16,7 +16,13 @@ from PySide6.QtGui import QImageWriter
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, retention_limits
-from helios_desktop.core.config.resolve import InvalidOptionError, ResolveError, resolve_cluster
+from helios_desktop.core.config.resolve import (
+    ApprovalNeededError,
+    InvalidOptionError,
+    ResolveError,
+    SourceOptions,
+    resolve_cluster,
+)
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -218,7 +224,12 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
     elif request.source.name:
         # The window covers the terminal, where a question would go unnoticed.
         ask = None if start.screenshot else window.questions.ask
-        config = await start.resolve(host.saved_clusters, host.secrets, ask)
+        try:
+            config = await start.resolve(host.saved_clusters, host.secrets, ask)
+        except ApprovalNeededError as error:
+            if start.screenshot:
+                raise
+            config = error.config
         await host.connect(config)
     elif request.link:
         window.follow_link(request.link)
@@ -251,25 +262,37 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             program.demo_options = request.demo
             window.view.navigator.show(await program.fleet.open_demo())
         elif request.source.name:
-            # The user is not at the terminal of this process, so missing credentials are entered in the window.
-            config = await resolve_cluster(
-                request.source,
-                saved_clusters=program.saved_clusters,
-                secrets=program.secrets,
-                environment={},
-                prompt=_leave_empty,
-            )
-            if config.lacks_login:
-                window.sign_in(config)
-            else:
-                window.show_error("")
-                await host.connect(config)
+            await _open_forwarded_cluster(request.source, program, host)
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
         window.show_error(why_no_demo(error))
     except (ResolveError, RecordingError) as error:
         window.show_error(str(error))
+
+
+async def _open_forwarded_cluster(source: SourceOptions, program: Program, host: WindowHost) -> None:
+    """Show the cluster that a second launch names. If it is already connected, it keeps its settings."""
+    # The user is not at the terminal of this process, so credentials and approvals are asked for in the window.
+    try:
+        config = await resolve_cluster(
+            source, saved_clusters=program.saved_clusters, secrets=program.secrets, environment={}, prompt=_leave_empty
+        )
+    except ApprovalNeededError as error:
+        config = error.config
+
+    window = host.window
+    window.show_error("")
+    cluster = program.fleet.find(config)
+    if cluster is not None and cluster.is_connected:
+        window.view.navigator.show(cluster)
+        window.request_approval(cluster, config.addresses)
+        if source != SourceOptions(name=source.name):
+            window.show_error("Options ignored: this cluster is already connected. To change it, use Edit connection.")
+    elif config.lacks_login:
+        window.sign_in(config)
+    else:
+        await host.connect(config)
 
 
 async def _leave_empty(_question: Question) -> str:

@@ -12,7 +12,8 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.config.cluster_config import ask_for_password, load_credentials
+from helios_desktop.core.config.cluster_config import ask_for_password
+from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -187,7 +188,7 @@ class SessionRestore:
         if saved is None:
             return  # the user has deleted it
 
-        credentials = await load_credentials(saved, self._program.secrets)
+        credentials = await CredentialStore(self._program.saved_clusters, self._program.secrets).load(saved)
         if credentials is None and self.ask is not None:
             credentials = await ask_for_password(saved, self.ask)
         try:
@@ -224,4 +225,9 @@ def _saved_cluster_of(opened: OpenCluster) -> SavedCluster | None:
     if opened.demo is not None:
         return None
     config = opened.config
-    return replace(unsaved_cluster(config), id=config.saved_id, name=config.name if config.saved_id else "")
+    return replace(
+        unsaved_cluster(config),
+        id=config.saved_id,
+        name=config.name if config.saved_id else "",
+        insecure_skip_tls_verify=config.tls.skips_verify and not config.skips_verify_once,
+    )

@@ -172,8 +172,11 @@ class WindowHost:
         self._last_message = message
 
         monitor = live.monitor
-        if monitor is not None and monitor is not self._last_monitor and monitor.config.credentials.is_anonymous:
-            self._ask_if_login_is_required(monitor)
+        if monitor is not None and monitor is not self._last_monitor:
+            if monitor.config.credentials.is_anonymous:
+                self._ask_if_login_is_required(monitor)
+            elif monitor.config.unapproved:
+                self.window.request_approval(live.cluster)
         self._last_monitor = monitor
 
     def _on_fleet_changed(self) -> None:

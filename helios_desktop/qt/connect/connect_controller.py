@@ -9,13 +9,16 @@ from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
 from shiboken6 import isValid
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password, load_credentials
+from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password
+from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.fleet import OpenCluster, find_saved
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.net.address import AddressError
+from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.scope import destinations_of
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection, needs_data_hashes
+from helios_desktop.qt.connect.approval import YES, send_secret_box
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.question_dialog import Questions
@@ -32,7 +35,7 @@ Command = Callable[[], Coroutine[Any, Any, None]]
 class ConnectController:
     """Runs the commands that open a connection as tasks, one at a time.
 
-    While a command runs, further commands are ignored. Only `ask_about` and `sign_in_now` wait for their turn.
+    While a command runs, further commands are ignored. Only requests from outside the window wait for their turn.
     A command about the shown cluster does nothing if no cluster is shown.
 
     Args:
@@ -67,6 +70,7 @@ class ConnectController:
         self._list_saved_clusters = list_saved_clusters
         self._refresh = refresh
 
+        self._store = CredentialStore(host.saved_clusters, host.secrets)
         self._is_busy = False
         self._queued_command: Command | None = None
         self.questions = Questions(window)
@@ -164,6 +168,13 @@ class ConnectController:
             dialog.reject()
         self._start(partial(self._sign_in, config), can_wait=True)
 
+    def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
+        """Connect to a cluster's unapproved hosts and `new_addresses`. Ask first if a secret would leave its scope.
+
+        Return without waiting. If the user declines, nothing changes. New addresses are not saved.
+        """
+        self._start(partial(self._approve, cluster, new_addresses), can_wait=True)
+
     def sign_in_again(self) -> None:
         """Ask for new credentials of the shown cluster in the Connect dialog, and connect. Return without waiting."""
         if (monitor := self._navigator.live) is not None:
@@ -186,6 +197,8 @@ class ConnectController:
             self._start(self._host.start_demo if cluster.demo else partial(self._host.connect, cluster.config))
         elif cluster.monitor is not None:
             cluster.monitor.reconnect_now()
+            if cluster.shown_config.unapproved:
+                self.request_approval(cluster)
         self._refresh()
 
     def disconnect(self) -> None:
@@ -245,7 +258,7 @@ class ConnectController:
             self._start(next_command)
 
     async def _open(self, saved_cluster: SavedCluster) -> None:
-        credentials = await load_credentials(saved_cluster, self._host.secrets)
+        credentials = await self._store.load(saved_cluster)
         if credentials is None and self._host.secrets.is_persistent:
             await self._ask_and_connect(saved_cluster)  # which saves the password
             return
@@ -261,6 +274,20 @@ class ConnectController:
         else:
             await self._host.connect(config)
 
+    async def _approve(self, cluster: OpenCluster, new_addresses: Sequence[Address]) -> None:
+        config = cluster.shown_config.with_addresses(new_addresses)
+        if config.unapproved:
+            box = send_secret_box(config, self._window)
+            result = await show_dialog(box)
+            box.deleteLater()
+            if result != YES:
+                return
+            config = config.with_approval(config.unapproved)
+            await self._store.update_scope(self._saved_cluster_of(config), config.credentials)
+        elif config.addresses == cluster.shown_config.addresses:
+            return
+        await self._host.reconfigure(cluster, config)
+
     async def _sign_in(self, config: ClusterConfig) -> None:
         await self._ask_and_connect(cluster_in_use(self._saved_cluster_of(config), config))
 
@@ -268,18 +295,23 @@ class ConnectController:
         config = cluster.shown_config
         old_cluster = self._saved_cluster_of(config)
         addresses = parse_addresses("\n".join(old_cluster.addresses))
-        if not dropped:
-            addresses += parse_addresses(added)
+        added_addresses = () if dropped else parse_addresses(added)
+        addresses += added_addresses
         new_addresses = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
 
         saved_cluster = replace(old_cluster, addresses=tuple(new_addresses))
         # Options of the command line stay in use, but are not saved.
         connection = replace(cluster_in_use(old_cluster, config), addresses=saved_cluster.addresses)
-        new_config = make_config(connection, config.credentials)
+        # Clicking Add approves the hosts in the field, but none that were added to the file meanwhile.
+        credentials = config.scoped_credentials(destinations_of(added_addresses, config.tls))
+        new_config = make_config(connection, credentials)
         if saved_cluster.id:
+            self._store.pin_legacy_scope(old_cluster)
             self._host.saved_clusters.save(saved_cluster)
             self._list_saved_clusters()
         await self._reconfigure(cluster, new_config)
+        if credentials.has_secret:
+            await self._store.update_scope(saved_cluster, credentials)
 
     async def _reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
         old_config = cluster.shown_config
@@ -310,24 +342,12 @@ class ConnectController:
         await self._host.connect(dataclasses.replace(answer.config, begins_history=begins_history))
 
     async def _store_secrets(self, answer: Answer) -> None:
-        """Store exactly what is to be remembered, so that an old password is never used beside a new token."""
-        saved_id = answer.config.saved_id
-        if not saved_id:
-            return
-
-        credentials = answer.config.credentials if answer.saved_id else Credentials()
-        secrets = self._host.secrets
-        if credentials.password or (credentials.has_login and credentials.is_typed):
-            await secrets.set(saved_id, "password", credentials.password)
-        else:
-            await secrets.delete(saved_id, "password")
-        if credentials.token:
-            await secrets.set(saved_id, "token", credentials.token)
-        else:
-            await secrets.delete(saved_id, "token")
+        if answer.saved_cluster.id:
+            credentials = answer.config.credentials if answer.saved_id else Credentials()
+            await self._store.save(answer.saved_cluster, credentials)
 
     async def _edit(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> None:
-        in_keyring = await load_credentials(saved_cluster, self._host.secrets) or Credentials(saved_cluster.username)
+        in_keyring = await self._store.load(saved_cluster) or Credentials(saved_cluster.username)
         login = self._stored_login(saved_cluster, cluster, in_keyring)
         connection = saved_cluster if cluster is None else cluster_in_use(saved_cluster, cluster.shown_config)
         answer = await self._run_dialog(connection, stored_login=login, connects=cluster is not None)
@@ -343,17 +363,18 @@ class ConnectController:
         login_to_keep = credentials if answer.saved_id else Credentials(credentials.username)
         if credentials.is_typed or login_to_keep != in_keyring:
             await self._store_secrets(answer)
+        elif in_keyring.has_secret:
+            await self._store.update_scope(answer.saved_cluster, credentials)
 
     def _stored_login(
         self, saved_cluster: SavedCluster, cluster: OpenCluster | None, in_keyring: Credentials
     ) -> StoredLogin:
         if cluster is None or not cluster.shown_config.credentials.has_secret:
-            is_locked = self._host.secrets.has_read_failed(saved_cluster.id)
-            return StoredLogin(in_keyring, [saved_cluster], is_locked=is_locked)
+            return StoredLogin(in_keyring)
 
         config = cluster.shown_config
         is_remembered = in_keyring.has_secret or not saved_cluster.id
-        return StoredLogin(config.credentials, [unsaved_cluster(config)], is_remembered)
+        return StoredLogin(config.scoped_credentials(), is_remembered)
 
     # The Connect dialog
 
@@ -366,6 +387,9 @@ class ConnectController:
         connects: bool = True,
     ) -> Answer | None:
         """Show the Connect dialog, and return the user's answer; None if it was cancelled."""
+        if known is not None:
+            self._store.pin_legacy_scope(self._saved_cluster_by_id(known.id) or known)
+
         dialog = ConnectDialog(
             self._host.saved_clusters,
             self._window,
@@ -391,11 +415,13 @@ class ConnectController:
             dialog.show_secret_store(secrets.where, is_persistent=secrets.is_persistent)
 
     def _saved_cluster_of(self, config: ClusterConfig) -> SavedCluster:
+        return self._saved_cluster_by_id(config.saved_id) or unsaved_cluster(config)
+
+    def _saved_cluster_by_id(self, saved_id: str) -> SavedCluster | None:
         try:
-            saved_cluster = self._host.saved_clusters.by_id(config.saved_id)
+            return self._host.saved_clusters.by_id(saved_id)
         except SavedClusterError:
-            saved_cluster = None
-        return saved_cluster or unsaved_cluster(config)
+            return None
 
 
 def _needs_real_cluster(context: ActionContext) -> str:

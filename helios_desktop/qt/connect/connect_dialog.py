@@ -2,10 +2,12 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
-from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QMessageBox, QWidget
+from msgspec import structs
+from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -13,11 +15,12 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.net.address import Address
+from helios_desktop.qt.connect.approval import NO, YES, one_off_options, save_options_box, send_secret_box
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.stored_login import StoredLogin
-from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster, valid_addresses
+from helios_desktop.qt.connect.targets import TargetError, make_config, valid_addresses
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.boxes import hbox, scroll_area
 from helios_desktop.qt.widgets.buttons import make_button
@@ -35,10 +38,12 @@ class Answer:
 
     Attributes:
         config: The entered addresses and credentials.
+        saved_cluster: The cluster as it was saved, possibly without one-off options. Its ID is "" if it has no name.
         saved_id: The ID of the saved cluster under which to store the secrets; "" if they are not to be stored.
     """
 
     config: ClusterConfig
+    saved_cluster: SavedCluster
     saved_id: str = ""
 
 
@@ -182,10 +187,34 @@ class ConnectDialog(ModalDialog):
         config = self._config(saved_cluster)
         if config is None or self._ask_for_approval(config, self.accept):
             return
-        if self._is_editing and saved_cluster.id and not saved_cluster.name:
+        if saved_cluster.name:
+            self._confirm_options(saved_cluster, config)
+        elif self._is_editing and saved_cluster.id:
             self.form.show_error("name", "Enter a name for the saved cluster.")
+        else:
+            self._save(saved_cluster, config)
+
+    def _confirm_options(self, saved_cluster: SavedCluster, config: ClusterConfig) -> None:
+        """Save the cluster. If the form has one-off TLS options, ask first whether to include them."""
+        try:
+            previous = self._saved_clusters.by_id(saved_cluster.id) or SavedCluster(id="", name="", addresses=())
+        except SavedClusterError as error:
+            self.form.show_error("name", str(error))
             return
 
+        options = one_off_options(previous, self._original or previous, saved_cluster)
+        if not any(getattr(saved_cluster, name) for name in options):
+            self._save(saved_cluster, config)
+            return
+
+        without_options = structs.replace(saved_cluster, **{name: getattr(previous, name) for name in options})
+        box = save_options_box(saved_cluster, options, self)
+        box.button(YES).clicked.connect(partial(self._save, saved_cluster, config.with_approval(config.destinations)))
+        box.button(NO).clicked.connect(partial(self._save, without_options, config))
+        box.finished.connect(box.deleteLater)
+        box.open()
+
+    def _save(self, saved_cluster: SavedCluster, config: ClusterConfig) -> None:
         if saved_cluster.name:
             try:
                 self._saved_clusters.save(saved_cluster)
@@ -194,7 +223,7 @@ class ConnectDialog(ModalDialog):
                 return
 
         keeps_secrets = self.form.keep.isChecked() and bool(saved_cluster.name)
-        self.answer = Answer(config, saved_cluster.id if keeps_secrets else "")
+        self.answer = Answer(config, saved_cluster, saved_cluster.id if keeps_secrets else "")
         super().accept()
 
     def _start_test(self, retry: Callable[[], None]) -> None:
@@ -209,25 +238,17 @@ class ConnectDialog(ModalDialog):
             self.test.start(config, self._new_addresses(config))
 
     def _ask_for_approval(self, config: ClusterConfig, retry: Callable[[], None]) -> bool:
-        """Ask before a stored secret goes to a new host, and return whether that is needed. *Send* calls `retry`."""
+        """Ask before a stored secret leaves its scope, and return whether that is needed. *Send* calls `retry`."""
         login = self._stored_login
-        if login is None or not (hosts := login.unapproved_hosts(config)):
+        if login is None or not config.unapproved:
             return False
 
-        secret = "password" if config.credentials.has_login else "token"
-        article = "the" if config.credentials.has_secret else "any"  # the keyring is locked
-        question = f"Send {article} stored {secret} to {', '.join(hosts)}?"
-        box = QMessageBox(QMessageBox.Icon.NoIcon, "Edit connection", question, parent=self)
-        box.setTextFormat(Qt.TextFormat.PlainText)
-        box.setInformativeText("So far, it was used only for other hosts, or with TLS settings that may be safer.")
-        send = box.addButton("Send", QMessageBox.ButtonRole.AcceptRole)
-        box.setDefaultButton(box.addButton(QMessageBox.StandardButton.Cancel))
-
         def approve() -> None:
-            login.approved.append(unsaved_cluster(config))
+            login.credentials = config.scoped_credentials(config.unapproved)
             retry()
 
-        send.clicked.connect(approve)
+        box = send_secret_box(config, self)
+        box.button(YES).clicked.connect(approve)
         box.finished.connect(box.deleteLater)
         box.open()
         return True

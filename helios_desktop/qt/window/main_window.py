@@ -22,6 +22,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import LinkError, address_in
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt import shown
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.clusters.open_clusters import ClusterMenu
@@ -199,6 +200,10 @@ class MainWindow(QMainWindow):
         A Connect dialog that is already open is cancelled.
         """
         self._connect_controller.sign_in_now(config)
+
+    def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
+        """Connect to a cluster's unapproved hosts and `new_addresses` if the user agrees. Return without waiting."""
+        self._connect_controller.request_approval(cluster, new_addresses)
 
     def follow_link(self, link: str) -> None:
         """Ask the user whether to connect to a link such as `helios://gw1:8443`.

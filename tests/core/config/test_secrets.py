@@ -10,37 +10,14 @@ import keyring
 import pytest
 from keyring.backends import SecretService, chainer, fail, null
 
-from helios_desktop.core.config.cluster_config import load_credentials
+from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters, Trash
 from helios_desktop.core.config.secrets import GAVE_UP, WAITING, Secrets, find_keyring
-
-
-class _FakeKeyring:
-    def __init__(self) -> None:
-        self.saved: dict[tuple[str, str], str] = {}
-        self.threads: set[str] = set()
-        self.error: Exception | None = None
-
-    def get_password(self, service: str, username: str) -> str | None:
-        self._called()
-        return self.saved.get((service, username))
-
-    def set_password(self, service: str, username: str, password: str) -> None:
-        self._called()
-        self.saved[service, username] = password
-
-    def delete_password(self, service: str, username: str) -> None:
-        self._called()
-        del self.saved[service, username]
-
-    def _called(self) -> None:
-        self.threads.add(threading.current_thread().name)
-        if self.error is not None:
-            raise self.error
+from tests.support.keyring import FakeKeyring
 
 
 async def test_secrets_are_saved_in_the_keyring_by_another_thread() -> None:
-    backend = _FakeKeyring()
+    backend = FakeKeyring()
     secrets = Secrets(lambda: backend)
     await secrets.set("prod", "password", "p")
     await secrets.set("prod", "token", "t")
@@ -66,7 +43,7 @@ async def test_secrets_without_a_keyring_are_kept_for_the_session() -> None:
 
 
 async def test_secrets_stay_in_memory_if_the_keyring_fails() -> None:
-    backend = _FakeKeyring()
+    backend = FakeKeyring()
     backend.error = RuntimeError("the user closed the prompt")
     secrets = Secrets(lambda: backend)
     assert await secrets.get("prod", "password") is None
@@ -104,7 +81,7 @@ def test_a_keyring_without_storage_is_not_used(monkeypatch: pytest.MonkeyPatch, 
 
 def test_a_plain_text_keyring_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     module = types.ModuleType("keyrings.alt.file")
-    plain = type("PlaintextKeyring", (_FakeKeyring,), {"__module__": "keyrings.alt.file"})
+    plain = type("PlaintextKeyring", (FakeKeyring,), {"__module__": "keyrings.alt.file"})
     monkeypatch.setitem(sys.modules, module.__name__, module)
     monkeypatch.setattr(keyring, "get_keyring", plain)
     assert find_keyring() is None
@@ -114,7 +91,7 @@ def test_an_encrypting_keyring_is_found_in_a_chain(monkeypatch: pytest.MonkeyPat
     real = object.__new__(SecretService.Keyring)
     monkeypatch.setattr(keyring, "get_keyring", lambda: real)
     assert find_keyring() is real
-    monkeypatch.setattr(chainer.ChainerBackend, "backends", [_FakeKeyring(), real])
+    monkeypatch.setattr(chainer.ChainerBackend, "backends", [FakeKeyring(), real])
     monkeypatch.setattr(keyring, "get_keyring", lambda: object.__new__(chainer.ChainerBackend))
     assert find_keyring() is real
 
@@ -136,19 +113,19 @@ async def test_service_gets_its_secrets_from_systemd(monkeypatch: pytest.MonkeyP
     [("etcd://db", "", False), ("ssh://cp1", "", False), ("etcd://db", "ada", True), ("https://gw", "", True)],
 )
 async def test_keyring_is_opened_only_for_a_login(address: str, username: str, is_opened: bool, tmp_path: Path) -> None:
-    backend = _FakeKeyring()
+    backend = FakeKeyring()
     saved_clusters = SavedClusters(tmp_path)
     saved = SavedCluster(id="orders", name="orders", addresses=(address,), username=username)
     saved_clusters.save(saved)
     secrets = Secrets(lambda: backend)
-    await load_credentials(saved, secrets)
+    await CredentialStore(saved_clusters, secrets).load(saved)
     await Trash(saved_clusters, secrets).remove(saved)
     assert bool(backend.threads) is is_opened
 
 
 @pytest.mark.parametrize("is_answered", [True, False])
 async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    backend = _FakeKeyring()
+    backend = FakeKeyring()
     unlocked = threading.Event()
     text = list[str]()
     secrets = Secrets(lambda: backend)
@@ -160,7 +137,7 @@ async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, mo
             unlocked.set()
 
     secrets.warn, secrets.on_answer = say, lambda: text.append("answered")
-    monkeypatch.setattr(backend, "_called", unlocked.wait)
+    monkeypatch.setattr(backend, "_check_access", unlocked.wait)
     monkeypatch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
     monkeypatch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", None if is_answered else 0)
     assert await secrets.get("prod", "token") == ("t" if is_answered else None)
@@ -171,7 +148,7 @@ async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, mo
 
 
 async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPatch) -> None:
-    backend = _FakeKeyring()
+    backend = FakeKeyring()
     unlocked = threading.Event()
     text = list[str]()
     backend.saved["helios-desktop", "prod/token"] = "t"
@@ -190,7 +167,7 @@ async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPat
 
 @pytest.mark.parametrize("error", [None, RuntimeError("the user closed the prompt")])
 async def test_failed_delete_is_reported_but_a_missing_secret_is_not(error: Exception | None) -> None:
-    backend = _FakeKeyring()
+    backend = FakeKeyring()
     text = list[str]()
     secrets = Secrets(lambda: backend)
     secrets.warn = text.append

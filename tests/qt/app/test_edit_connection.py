@@ -7,19 +7,21 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 import trustme
 from msgspec.structs import replace
 from PySide6.QtWidgets import QApplication, QMessageBox
 
+from helios_desktop.core.config.credential_store import CredentialStore
+from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.config.secrets import Keyring, Secrets
+from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.qt.app.desktop import _open_forwarded_cluster
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
 from helios_desktop.qt.app.window_host import WindowHost
@@ -288,7 +290,7 @@ async def test_new_host_gets_the_stored_password_only_after_approval(
         for button in (dialog.test.button, dialog.accept_button):
             click(button)
             box = await opened(dialog, QMessageBox)
-            assert box.text() == "Send the stored password to 127.0.0.1?"
+            assert box.text().startswith("Send the stored password to 127.0.0.1?\n\n127.0.0.1: new host, TLS with")
             answer(dialog, "Cancel")
             assert dialog.test.check is None
 
@@ -344,19 +346,39 @@ async def test_undo_closes_no_other_cluster(host: WindowHost, site: Site) -> Non
     assert len(host.opened) == 2
 
 
-@pytest.mark.parametrize("keyring", [Secrets(lambda: Mock(Keyring, get_password=Mock(side_effect=OSError)))])
-async def test_new_host_needs_approval_while_the_keyring_is_locked(start: Start, tmp_path: Path) -> None:
-    cluster = SavedCluster(id="prod", name="prod", addresses=("https://localhost:1",))
-    SavedClusters(tmp_path).save(cluster)
+async def test_edited_file_needs_approval_once(start: Start, last: SessionFile, keyring: Secrets, site: Site) -> None:
+    store = CredentialStore(SavedClusters(last.path.parent), keyring)
+    await store.save(replace(site.cluster, addresses=("https://localhost:1",)), LOGIN)
+    leave_open(site.cluster, last)
+
     async with start() as window:
-        page = window.start_page
-        choose_in(page.menu(page.saved_clusters[0]), "Edit")
-        dialog = await opened(window, ConnectDialog)
-        enter(dialog.form, address="https://127.0.0.1:1")
-        click(dialog.accept_button)
-        box = await opened(dialog, QMessageBox)
-        assert box.text() == "Send any stored token to 127.0.0.1?"
-        answer(dialog, "Cancel")
+        await opened(window, QMessageBox)
+        answer(window, "Cancel")
+        await until(lambda: "Approval needed" in " ".join(window.panels.header.headline))
+        assert not site.server.sockets
+
+        click(window.panels.header.reconnect)
+        await opened(window, QMessageBox)
+        answer(window, "Send")
+        await until(lambda: shows_leader(window))
+
+    async with start() as window:
+        await until(lambda: shows_leader(window))
+
+
+@pytest.mark.parametrize("button", ["Send", "Cancel"])
+async def test_second_launch_asks_for_new_host(host: WindowHost, program: Program, site: Site, button: str) -> None:
+    await host.connect(make_config(site.cluster, LOGIN))
+    await until(lambda: shows_leader(host.window))
+    monitor = monitor_of(host.window)
+
+    await _open_forwarded_cluster(SourceOptions(name=f"{site.server.url},https://localhost:1"), program, host)
+    await opened(host.window, QMessageBox)
+    answer(host.window, button)
+    await until(host.window.start_page.connect_.isEnabled)
+
+    assert monitor_of(host.window) is monitor
+    assert len(monitor.config.addresses) == (2 if button == "Send" else 1)
 
 
 @pytest.fixture
@@ -370,13 +392,39 @@ async def overridden(host: WindowHost, site: Site) -> SavedCluster:
 
 
 @pytest.mark.usefixtures("overridden")
-async def test_form_shows_and_saves_the_options_in_use(host: WindowHost, site: Site) -> None:
+async def test_second_launch_keeps_options(host: WindowHost, program: Program, site: Site) -> None:
+    await until(lambda: shows_leader(host.window))
+
+    await _open_forwarded_cluster(SourceOptions(name="prod", insecure_skip_tls_verify=True), program, host)
+
+    assert monitor_of(host.window).config.tls == site.cluster.tls
+    assert host.window.panels.banner.text.startswith("Options ignored")
+
+
+async def test_session_forgets_insecure_option(start: Start, last: SessionFile) -> None:
+    config = make_config(replace(UNREACHABLE, insecure_skip_tls_verify=True), Credentials())
+
+    async with start() as window:
+        await window._host.connect(dataclasses.replace(config, skips_verify_once=True))
+
+    (cluster,) = last.read().clusters
+    assert cluster.saved_cluster is not None
+    assert not cluster.saved_cluster.insecure_skip_tls_verify
+
+
+@pytest.mark.usefixtures("overridden")
+@pytest.mark.parametrize("button", ["Save them", "Save without them"])
+async def test_saving_options_needs_confirmation(host: WindowHost, site: Site, button: str) -> None:
     monitor = monitor_of(host.window)
     dialog = await edit(host.window)
     assert dialog.form.username.text() == USERNAME
     assert dialog.form.ca_file.text() == site.cluster.tls.ca_file
 
-    await accept(host.window, dialog)
+    click(dialog.accept_button)
+    answer(dialog, button)
+    await until(host.window.start_page.connect_.isEnabled)
+
+    assert [bool(cluster.ca_file) for cluster in host.saved_clusters.list()] == [button == "Save them"]
     assert monitor_of(host.window) is monitor
     assert [cluster.username for cluster in host.saved_clusters.list()] == [USERNAME]
     assert await host.secrets.get("prod", "password") == PASSWORD

@@ -142,9 +142,7 @@ def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
     host.saved_clusters.save(known)
     window = QWidget()
     qtbot.addWidget(window)
-    dialog = ConnectDialog(
-        host.saved_clusters, window, Tasks(), known=known, stored_login=StoredLogin(Credentials(), [known])
-    )
+    dialog = ConnectDialog(host.saved_clusters, window, Tasks(), known=known, stored_login=StoredLogin(Credentials()))
     dialog.show()
     dialog.form.name.clear()
     dialog.accept()

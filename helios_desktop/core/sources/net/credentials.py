@@ -10,6 +10,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.scope import Scope
 
 T = TypeVar("T")
 
@@ -42,12 +43,15 @@ class Credentials:
         password: That user's password, which can be empty.
         token: A bearer token; "" for none.
         is_typed: The user has just entered the password, so it is tried even if it was refused before.
+        scope: Where the secrets may be sent, which `ClusterConfig.endpoint` enforces. None for no restriction, as for
+            secrets that were typed, or read from a file or the environment.
     """
 
     username: str = ""
     password: str = field(repr=False, default="")
     token: str = field(repr=False, default="")
     is_typed: bool = field(repr=False, default=False, compare=False)
+    scope: Scope | None = field(repr=False, default=None, compare=False)
 
     @property
     def has_login(self) -> bool:

@@ -83,6 +83,11 @@ MESSAGES: Final = {
         "This is not a Helios {server}",
         "Check the scheme, the port and the path of the address.",
     ),
+    Cause.UNAPPROVED: Texts(
+        "Approval needed",
+        "To review and approve the change, choose Reconnect now in the app.",
+        "the stored password or token was not sent",
+    ),
     Cause.UNSUPPORTED: Texts(
         "This installation cannot connect to the address", "Install the missing extra, or use another kind of address."
     ),

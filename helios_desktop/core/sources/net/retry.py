@@ -34,6 +34,7 @@ _REJECTIONS: Final = frozenset(
         Cause.LOGIN_EXPIRED,
         Cause.REVOKED,
         Cause.UPDATE_NEEDED,
+        Cause.UNAPPROVED,
         Cause.UNSUPPORTED,
     }
 )
@@ -185,9 +186,9 @@ def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
     """Return whether a rejected session must not be retried automatically.
 
     This is the case if the server itself refused the password (`BAD_CREDENTIALS` without a diagnosis), or the address
-    is unsupported.
+    is unsupported or unapproved.
     """
-    return cause is Cause.UNSUPPORTED or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
+    return cause in {Cause.UNSUPPORTED, Cause.UNAPPROVED} or (cause is Cause.BAD_CREDENTIALS and not diagnosis)
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:

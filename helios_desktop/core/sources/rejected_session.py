@@ -1,4 +1,4 @@
-"""Session for an address that this installation cannot connect to."""
+"""Session for an address that is unsupported, or outside the scope of the credentials."""
 
 import asyncio
 import logging
@@ -10,14 +10,14 @@ from helios_desktop.core.sources.source import SessionOptions
 _log = logging.getLogger(__name__)
 
 
-class UnsupportedSession:
+class RejectedSession:
     """A `SourceSession` that reports a permanent rejection instead of connecting.
 
     The cluster opens as usual, so its history stays readable and its other addresses keep working.
 
     Args:
         source: The `Source.name` of the address.
-        failure: The result of `Source.why_unsupported`.
+        failure: The reason for not connecting.
         options: The session's name, clock and observation callback.
     """
 
@@ -52,5 +52,7 @@ class UnsupportedSession:
 
     def _announce(self, phase: Phase, failure: Failure) -> None:
         options = self._options
-        change = ConnectionChange(phase, failure.cause, source=self._source, diagnosis=failure.diagnosis)
+        change = ConnectionChange(
+            phase, failure.cause, failure.detail, source=self._source, diagnosis=failure.diagnosis
+        )
         options.on_observation(connection_observation(options.name, options.epoch, options.now_ns(), change))

@@ -1,0 +1,182 @@
+"""Storage for the credentials of saved clusters, together with their scopes.
+
+The password and the token are separate keyring entries, as in 0.8.0. A third entry contains the scope and the digests
+of the secrets that it applies to. A keyring has no transactions, but if a crash or another process mixes the entries
+of two writes, the digests do not match and no host is approved.
+
+Secrets stored by 0.8.0 have no scope entry. They keep the hosts that their cluster had when this version first used it.
+These legacy scopes are pinned in a file, which also works while the keyring is locked.
+"""
+
+import hashlib
+import logging
+from dataclasses import replace
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from helios_desktop.core.config.cluster_config import saved_destinations
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.toml_file import file_lock
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.scope import Destination, Scope
+from helios_desktop.core.system.atomic_file import write_atomically
+from helios_protocol.json_codec import DECODE_ERRORS
+
+LEGACY_SCOPES_FILE: Final = "legacy-scopes.json"
+
+_LegacyScopes = dict[str, frozenset[Destination]]
+_log = logging.getLogger(__name__)
+
+
+class _ScopeEntry(Struct):
+    digests: frozenset[str]
+    destinations: frozenset[Destination]
+
+
+class CredentialStore:
+    """Loads and saves the credentials of saved clusters. Its coroutines may wait for the user to unlock the keyring.
+
+    Args:
+        saved_clusters: Determines the folder of the legacy scopes.
+        secrets: The keyring.
+    """
+
+    def __init__(self, saved_clusters: SavedClusters, secrets: Secrets) -> None:
+        self._legacy_path = saved_clusters.path.with_name(LEGACY_SCOPES_FILE)
+        self._secrets = secrets
+
+    async def load(self, cluster: SavedCluster) -> Credentials | None:
+        """Load a cluster's password and token, with their scope. A cluster whose `id` is "" has no secrets.
+
+        Returns:
+            The credentials, which are empty if the cluster has neither a username nor a token. None if it has a
+            username but no stored secret, so that the user must be asked.
+        """
+        token = None
+        password = None
+        if cluster.id and cluster.needs_secret:
+            token = await self._secrets.get(cluster.id, "token")
+            if cluster.username:
+                password = await self._secrets.get(cluster.id, "password")
+
+        if password is None and token is None:
+            if self._secrets.has_read_failed(cluster.id):
+                self.pin_legacy_scope(cluster)
+            return None if cluster.username else Credentials()
+
+        # Without the password the user cannot log in, so only the token is used.
+        username = "" if password is None else cluster.username
+        credentials = Credentials(username, password or "", token or "")
+        if self._secrets.is_file_backed:
+            return credentials
+        return replace(credentials, scope=Scope(await self._load_scope(cluster, credentials)))
+
+    async def save(self, cluster: SavedCluster, credentials: Credentials) -> None:
+        """Replace all of a cluster's secrets, so that an old password is never used beside a new token.
+
+        Args:
+            cluster: The cluster as it is saved.
+            credentials: Empty to delete the secrets. Without a scope, they are approved for all the cluster's hosts.
+
+        Raises:
+            SavedClusterError: The legacy scope cannot be cleared. The keyring is unchanged.
+        """
+        if credentials.has_secret:
+            # If the scope entry cannot be written, the new secret must not pass for one from 0.8.0.
+            self._write_legacy_scope(cluster.id, frozenset(), overwrite=True)
+            await self._save_scope(cluster, credentials)
+
+        if credentials.password or (credentials.has_login and credentials.is_typed):
+            await self._secrets.set(cluster.id, "password", credentials.password)
+        else:
+            await self._secrets.delete(cluster.id, "password")
+        if credentials.token:
+            await self._secrets.set(cluster.id, "token", credentials.token)
+        else:
+            await self._secrets.delete(cluster.id, "token")
+
+        if not credentials.has_secret:
+            await self._secrets.delete(cluster.id, "scope")
+
+    async def update_scope(self, cluster: SavedCluster, credentials: Credentials) -> None:
+        """Store new approvals from the scope of `credentials`, and drop those of hosts that the cluster no longer has.
+
+        Nothing changes unless `credentials` are the cluster's stored secrets.
+        """
+        stored = await self.load(cluster)
+        if stored is None or stored != credentials or stored.scope is None or credentials.scope is None:
+            return
+        if stored.scope.approved != saved_destinations(cluster):
+            await self._save_scope(cluster, replace(stored, scope=stored.scope | credentials.scope))
+
+    async def _load_scope(self, cluster: SavedCluster, credentials: Credentials) -> frozenset[Destination]:
+        text = await self._secrets.get(cluster.id, "scope")
+        if text is None:
+            legacy_scope = self.pin_legacy_scope(cluster)
+            return frozenset() if self._secrets.has_read_failed(cluster.id) else legacy_scope
+
+        try:
+            entry = msgspec.json.decode(text, type=_ScopeEntry)
+        except DECODE_ERRORS:
+            return frozenset()
+        return entry.destinations if _digests(credentials) <= entry.digests else frozenset()
+
+    async def _save_scope(self, cluster: SavedCluster, credentials: Credentials) -> None:
+        destinations = saved_destinations(cluster)
+        if credentials.scope is not None:
+            destinations = frozenset(filter(credentials.scope.is_approved, destinations))
+        entry = _ScopeEntry(_digests(credentials), destinations)
+        await self._secrets.set(cluster.id, "scope", msgspec.json.encode(entry).decode())
+
+    # Legacy scopes
+
+    def pin_legacy_scope(self, cluster: SavedCluster) -> frozenset[Destination]:
+        """Return the scope of any secret that 0.8.0 stored for a cluster. Call it before changing the cluster.
+
+        The first call records the cluster's current hosts. If the file is unreadable, the scope is empty.
+        """
+        scopes = self._read_legacy_scopes()
+        if scopes is None or not cluster.id:
+            return frozenset()
+        if cluster.id in scopes:
+            return scopes[cluster.id]
+
+        destinations = saved_destinations(cluster)
+        try:
+            return self._write_legacy_scope(cluster.id, destinations, overwrite=False)
+        except SavedClusterError as error:
+            _log.warning("%s", error)
+            return destinations  # a read-only configuration must keep working after the upgrade
+
+    def _read_legacy_scopes(self) -> _LegacyScopes | None:
+        try:
+            return msgspec.json.decode(self._legacy_path.read_bytes(), type=_LegacyScopes)
+        except FileNotFoundError:
+            return {}
+        except (OSError, *DECODE_ERRORS) as error:
+            _log.warning("cannot read %s: %s", self._legacy_path, error)
+            return None
+
+    def _write_legacy_scope(
+        self, saved_id: str, destinations: frozenset[Destination], *, overwrite: bool
+    ) -> frozenset[Destination]:
+        """Write a legacy scope, and return the one in effect. An unreadable file is kept, so that it fails closed."""
+        with file_lock(self._legacy_path, self._write_error):
+            scopes = self._read_legacy_scopes()
+            if scopes is None:
+                return frozenset()
+            if overwrite or saved_id not in scopes:
+                scopes[saved_id] = destinations
+                write_atomically(self._legacy_path, msgspec.json.encode(scopes))
+            return scopes[saved_id]
+
+    def _write_error(self, reason: str) -> SavedClusterError:
+        return SavedClusterError(f"Cannot write {self._legacy_path}: {reason}. Check its permissions and the disk.")
+
+
+def _digests(credentials: Credentials) -> frozenset[str]:
+    secrets = filter(None, (credentials.password, credentials.token))
+    return frozenset(hashlib.sha256(secret.encode(errors="surrogatepass")).hexdigest() for secret in secrets)
