@@ -115,6 +115,7 @@ async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
             raise web.HTTPUnsupportedMediaType
         return await handler(request)
     except web.HTTPException as error:
+        http_protocol.drop_tracebacks(error)
         response = http_protocol.text(error.status, _ERROR_TEXTS.get(error.status, error.reason))
         if error.status == 405:
             response.headers[hdrs.ALLOW] = error.headers[hdrs.ALLOW]
@@ -316,7 +317,7 @@ class Gateway:
         limits = self._options.limits
         app = web.Application(
             middlewares=[
-                http_protocol.track_requests,
+                http_protocol.track_requests(access.address),
                 _login_errors_in_json,
                 _admission(access, self.health),
                 _counting(access, self.client_limits),

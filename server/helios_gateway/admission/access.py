@@ -108,7 +108,7 @@ class AccessPolicy:
     def authorize(
         self, request: web.Request, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
     ) -> TokenClaims:
-        """Return the claims of a REST request's token.
+        """Return the claims of a REST request's token, and protect the request from eviction.
 
         It checks header, token and permission, in this order (wire.md §1).
 
@@ -128,6 +128,7 @@ class AccessPolicy:
             raise web.HTTPUnauthorized(reason="Invalid token")
         if not is_allowed(claims):
             raise web.HTTPForbidden
+        http_protocol.protect_from_eviction(request)
         return claims
 
     def require_admin(self, request: web.Request) -> TokenClaims:

@@ -7,7 +7,6 @@ import math
 import socket
 import ssl
 import time
-from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -18,11 +17,12 @@ from aiohttp import web
 
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.admission.addresses import MAX_PORT, rate_key
-from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, HttpConnection
+from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, HttpConnection, drop_tracebacks
 from helios_gateway.admission.limits import Limits, SocketQuota
 from helios_gateway.admission.login_throttle import LoginThrottle
 from helios_gateway.admission.rates import Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
+from helios_gateway.admission.slots import Slot, SlotTable
 from helios_gateway.metrics.counters import Metrics
 from helios_system.portable import IS_WINDOWS
 from helios_system.sockets import accept
@@ -35,10 +35,17 @@ _ACCEPT_RETRY_S: Final = 0.5
 """If the system cannot accept connections, retrying immediately would keep the event loop busy."""
 _log = logging.getLogger(__name__)
 _BACKLOG: Final = 1024
+_EVICTION_GRACE_S = 0.25
+"""Time for a new connection to authenticate. Without it, attackers who reconnect at once would displace every login."""
+_MAX_GRACE_CONNECTIONS: Final = 4
+"""An address with more unauthenticated connections gets no grace period, so that it cannot delay other clients."""
+_ROOM_POLL_S: Final = 0.01
 
 
 class Connections:
-    """Counts the connections of all ports of a gateway, and rejects new connections above the limits.
+    """Applies the connection limits across all ports of a gateway.
+
+    At a limit, a new connection evicts an unauthenticated connection if possible, and is rejected otherwise.
 
     Args:
         limits: The maximum numbers and rate of connections, and the HTTP timeouts.
@@ -62,109 +69,146 @@ class Connections:
         rate = Rate(limits.connects_per_s, limits.connects_burst)
         self._rate_by_address: RateLimiter[str] = RateLimiter(rate, limits.keys)
         self._lingering: set[_RejectedConnection] = set()
-        self._addresses: dict[HttpConnection, str] = {}
-        self._count_by_address: Counter[str] = Counter()  # including TLS handshakes
-        self._handshake_count = 0
+        self._slots = SlotTable(now_s)
+        self._sockets: dict[Slot, socket.socket] = {}
+        self._protocols: dict[Slot, HttpConnection] = {}
 
     def __len__(self) -> int:
-        """Return the number of open connections."""
-        return len(self._addresses)
+        """Return the number of open connections, including TLS handshakes."""
+        return len(self._slots)
 
-    def factory(self, server: web.Server, host: str, *, is_admitted: bool = False) -> Callable[[], asyncio.Protocol]:
-        """Return the protocol factory for an accepted connection.
-
-        Args:
-            server: The aiohttp server that handles the requests.
-            host: The client's IP address.
-            is_admitted: Whether the connection has already passed the limits, in `begin_handshake`.
-        """
-        return lambda: _NewConnection(partial(self._accept, server, rate_key(host), is_admitted=is_admitted))
-
-    def begin_handshake(self, host: str) -> bool:
-        """Count a new TLS connection from the IP address `host`, if it is within the limits.
+    async def admit(self, client: socket.socket, host: str) -> Slot | bytes:
+        """Apply the limits to a new connection from the IP address `host`. May wait for a grace period to end.
 
         Returns:
-            False if the caller must close the connection. After True, call `end_handshake` even if the handshake fails.
+            A slot to pass to `connect`, or an HTTP response to pass to `reject`.
         """
         address = rate_key(host)
-        if self._check_limits(address) is not None:
-            return False
-        self._count_by_address[address] += 1
-        self._handshake_count += 1
-        return True
+        rejection = self._apply_address_limits(address) or await self._apply_total_limits(address)
+        if rejection is not None:
+            return rejection
+        slot = self._slots.acquire(address)
+        self._sockets[slot] = client
+        return slot
 
-    def end_handshake(self, host: str) -> None:
-        """Stop counting a TLS handshake from the IP address `host`, whether it has succeeded or failed.
+    async def connect(self, client: socket.socket, slot: Slot, server: web.Server, tls: ssl.SSLContext | None) -> None:
+        """Perform the TLS handshake, if any, and hand an admitted connection to `server`."""
+        try:
+            await self._attach(client, _NewConnection(partial(self._start_http, server, slot)), tls)
+        finally:
+            if slot not in self._protocols:
+                self._release(slot)
 
-        Call this exactly once for each `begin_handshake` that returned True, with the same `host`.
-        """
-        self._handshake_count -= 1
-        self._release(rate_key(host))
+    async def reject(self, client: socket.socket, response: bytes) -> None:
+        """Send `response` on an unencrypted connection, and close it."""
+        await self._attach(client, _RejectedConnection(response, self._lingering, self.surplus), None)
 
     def close(self) -> None:
         """Close the rejected connections that are still open."""
         for connection in tuple(self._lingering):
             connection.abort()
 
-    def _accept(self, server: web.Server, address: str, transport: asyncio.Transport, *, is_admitted: bool) -> None:
-        """Assign the protocol of a new connection: HTTP, or a rejection."""
-        rejection = None if is_admitted else self._check_limits(address)
-        protocol: asyncio.Protocol
-        if rejection is not None:
-            protocol = _RejectedConnection(rejection, self._lingering, self.surplus)
-        else:
-            protocol = HttpConnection(
-                server=server,
-                header_s=self.limits.header_s,
-                response_s=self.limits.body_s,
-                body_bytes=self.limits.body_bytes,
-                on_header_timeout=self._expire,
-                on_close=self._forget,
-            )
-            self._addresses[protocol] = address
-            self._count_by_address[address] += 1
-        transport.set_protocol(protocol)
-        protocol.connection_made(transport)
-
-    def _check_limits(self, address: str) -> bytes | None:
-        """Return the response if a new connection from this address must be rejected, and log that.
-
-        Otherwise count it and return None.
-        """
-        if len(self) + self._handshake_count >= self.limits.connections:
-            self._rejections.count_rejection(
-                "connections", address, f"all {self.limits.connections} connections are in use; others are rejected"
-            )
-            return _retry_later(503, f"All {self.limits.connections} connections are in use", RETRY_WHEN_FULL_S)
+    def _apply_address_limits(self, address: str) -> bytes | None:
+        """Make room within the per-address limits, or return a rejection response."""
         if self._is_proxied:
             return None
-        if self._count_by_address[address] >= self.limits.connections_per_address:
-            self._rejections.count_rejection(
-                "connections",
-                address,
-                f"the address has {self.limits.connections_per_address} open connections, which is the maximum",
-            )
-            return _retry_later(429, "Too many open connections from your address", RETRY_WHEN_FULL_S)
         wait_s = self._rate_by_address.acquire(address, self._now_s())
         if wait_s:
             self._rejections.count_rejection("connect_rate", address, "too many new connections")
             return _retry_later(429, "Too many new connections", wait_s)
+        if self._slots.peer_count(address) < self.limits.connections_per_address:
+            return None
+
+        # A user may share the address with an attacker, for example behind NAT.
+        candidate = self._slots.oldest_evictable(address)
+        if candidate is not None and not self._is_new(candidate):
+            self._evict(candidate)
+            return None
+        self._rejections.count_rejection(
+            "connections",
+            address,
+            f"the address has {self.limits.connections_per_address} open connections, which is the maximum",
+        )
+        return _retry_later(429, "Too many open connections from your address", RETRY_WHEN_FULL_S)
+
+    async def _apply_total_limits(self, address: str) -> bytes | None:
+        """Make room within the gateway-wide limits, or return a rejection response."""
+        limits = self.limits
+        while len(self) >= limits.connections or self._slots.evictable_total >= limits.unauthenticated_connections:
+            candidate = self._slots.eviction_candidate()
+            if candidate is None:
+                self._rejections.count_rejection(
+                    "connections", address, f"all {limits.connections} connections are in use; others are rejected"
+                )
+                return _retry_later(503, f"All {limits.connections} connections are in use", RETRY_WHEN_FULL_S)
+            if self._has_grace(candidate):
+                await asyncio.sleep(_ROOM_POLL_S)  # later clients queue up in the listen backlog
+            else:
+                self._evict(candidate)
+                await asyncio.sleep(0)  # let the loop close evicted sockets as fast as new sockets are accepted
         return None
 
-    def _forget(self, protocol: HttpConnection) -> None:
-        self._release(self._addresses.pop(protocol))
+    def _is_new(self, slot: Slot) -> bool:
+        return self._now_s() - slot.since_s < _EVICTION_GRACE_S
 
-    def _release(self, address: str) -> None:
-        self._count_by_address[address] -= 1
-        if not self._count_by_address[address]:
-            del self._count_by_address[address]
+    def _has_grace(self, slot: Slot) -> bool:
+        if not self._is_new(slot):
+            return False
+        is_client_unknown = self._is_proxied and slot.address == slot.peer
+        return is_client_unknown or self._slots.evictable_count(slot.address) <= _MAX_GRACE_CONNECTIONS
 
-    def _expire(self, protocol: HttpConnection) -> None:
+    def _evict(self, slot: Slot) -> None:
+        self._rejections.count_rejection(
+            "evicted", slot.address, "connection limit reached; an unauthenticated connection was evicted"
+        )
+        protocol = self._protocols.get(slot)
+        if protocol is not None and protocol.transport is not None:
+            protocol.transport.abort()
+        else:
+            # No transport is available during a handshake or a graceful close. The loop sees EOF and closes the socket.
+            with suppress(OSError):
+                self._sockets[slot].shutdown(socket.SHUT_RDWR)
+        self._release(slot)
+
+    def _release(self, slot: Slot) -> None:
+        self._slots.release(slot)
+        self._sockets.pop(slot, None)
+        self._protocols.pop(slot, None)
+
+    async def _attach(self, client: socket.socket, protocol: asyncio.Protocol, tls: ssl.SSLContext | None) -> None:
+        try:
+            await asyncio.get_running_loop().connect_accepted_socket(
+                lambda: protocol,
+                client,
+                ssl=tls,
+                ssl_handshake_timeout=None if tls is None else self.limits.header_s,
+                ssl_shutdown_timeout=None if tls is None else _TLS_SHUTDOWN_S,
+            )
+        except OSError as error:
+            # A client that disconnects or fails the handshake is not a gateway error.
+            drop_tracebacks(error)
+
+    def _start_http(self, server: web.Server, slot: Slot, transport: asyncio.Transport) -> None:
+        protocol = HttpConnection(
+            server=server,
+            header_s=self.limits.header_s,
+            response_s=self.limits.body_s,
+            body_bytes=self.limits.body_bytes,
+            slots=self._slots,
+            slot=slot,
+            on_header_timeout=partial(self._expire, slot),
+            on_close=partial(self._release, slot),
+        )
+        self._protocols[slot] = protocol
+        transport.set_protocol(protocol)
+        protocol.connection_made(transport)
+
+    def _expire(self, slot: Slot, protocol: HttpConnection) -> None:
         if protocol.transport is None:
             return
         self._rejections.count_rejection(
             "header_time",
-            self._addresses[protocol],
+            slot.address,
             f"no complete request header within {self.limits.header_s:g} s; the connection is closed",
         )
         protocol.transport.write(_raw_response(408, "Request timed out"))
@@ -183,7 +227,7 @@ class _NewConnection(asyncio.Protocol):
         self._accept = accept
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Choose the protocol for this connection."""
+        """Hand the transport to the HTTP protocol."""
         self._accept(cast("asyncio.Transport", transport))
 
 
@@ -262,38 +306,25 @@ class _Acceptor:
             try:
                 for _ in range(self._connections.surplus):
                     client, host = await accept(listener)
-                    self._start_connection(client, host)
+                    await self._start_connection(client, host)
             except OSError as error:
                 _log.warning("cannot accept connections: %s", error.strerror)
                 await asyncio.sleep(_ACCEPT_RETRY_S)
             await asyncio.sleep(0)  # `accept` does not yield while clients wait, so a flood would stop all else
 
-    def _start_connection(self, client: socket.socket, host: str) -> None:
-        if self._tls is None:
-            self._tasks.start(self._connect(client, host))
-        elif self._connections.begin_handshake(host):
-            task = self._tasks.start(self._handshake(client, host))
-            task.add_done_callback(lambda _task: self._connections.end_handshake(host))
+    async def _start_connection(self, client: socket.socket, host: str) -> None:
+        try:
+            admission = await self._connections.admit(client, host)
+        except asyncio.CancelledError:
+            client.close()
+            raise
+
+        if isinstance(admission, Slot):
+            self._tasks.start(self._connections.connect(client, admission, self._server, self._tls))
+        elif self._tls is None:
+            self._tasks.start(self._connections.reject(client, admission))
         else:
             client.close()
-
-    async def _connect(self, client: socket.socket, host: str) -> None:
-        protocol = self._connections.factory(self._server, host)
-        # A client that disconnects is not an error of the gateway.
-        with suppress(OSError):
-            await asyncio.get_running_loop().connect_accepted_socket(protocol, client)
-
-    async def _handshake(self, client: socket.socket, host: str) -> None:
-        protocol = self._connections.factory(self._server, host, is_admitted=True)
-        # A client that does not use TLS, or disconnects, is not an error of the gateway.
-        with suppress(OSError):
-            await asyncio.get_running_loop().connect_accepted_socket(
-                protocol,
-                client,
-                ssl=self._tls,
-                ssl_handshake_timeout=self._connections.limits.header_s,
-                ssl_shutdown_timeout=_TLS_SHUTDOWN_S,
-            )
 
 
 class PortError(OSError):

@@ -84,11 +84,14 @@ class LoginRoutes:
         credentials = await self._read(request, LoginRequest)
         if isinstance(credentials, web.Response):
             return credentials
-        response = await self._login_throttle.attempt(
-            credentials.username,
-            self._access.address(request),
-            lambda: self._auth.log_in(credentials.username, credentials.password),
-        )
+
+        async def check_password() -> LoginAnswer | LoginFailure:
+            # Only a few checks run at once. Queued logins stay evictable, or they could occupy every connection.
+            http_protocol.protect_from_eviction(request)
+            return await self._auth.log_in(credentials.username, credentials.password)
+
+        address = self._access.address(request)
+        response = await self._login_throttle.attempt(credentials.username, address, check_password)
         match response:
             case web.Response():
                 return response
@@ -151,9 +154,9 @@ async def read_body(request: web.Request, timeout_s: float) -> bytes:
             return bytes(body)
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
-    except (web.RequestPayloadError, ConnectionError, RuntimeError):
-        # The chunked encoding is invalid, or the client has disconnected. If it did so before this handler started,
-        # aiohttp raises RuntimeError.
+    except (web.RequestPayloadError, OSError, RuntimeError):
+        # The chunked encoding or a TLS record is invalid, or the client has disconnected. If it did so before this
+        # handler started, aiohttp raises RuntimeError.
         raise web.HTTPBadRequest from None
 
 

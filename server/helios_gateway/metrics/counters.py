@@ -18,6 +18,7 @@ RejectionReason = Literal[
     "sockets_user",
     "sockets_all",
     "connections",
+    "evicted",
     "header_time",
     "body_time",
     "body_size",

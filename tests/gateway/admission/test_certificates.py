@@ -126,6 +126,7 @@ async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.
 
 @pytest.mark.slow
 @loopback_addresses
+@pytest.mark.usefixtures("endless_grace")
 async def test_unfinished_tls_handshakes_count_against_the_address_limit(
     authority: Authority, certificates: Certificates, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -121,7 +121,7 @@ async def test_proxy_connections_are_not_limited_per_address() -> None:
 
 
 async def test_connection_limit_returns_503_with_retry_after() -> None:
-    async with serving(limits=replace(SLOW, connections=1)) as served:
+    async with serving(limits=replace(SLOW, connections=1)) as served, witness(served):
         port = served.gateway.ports["node1"].number
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
         whole = [answer for answer in answers if isinstance(answer, bytes) and answer]
@@ -133,6 +133,7 @@ async def test_connection_limit_returns_503_with_retry_after() -> None:
 
 
 @loopback_addresses
+@pytest.mark.usefixtures("endless_grace")
 async def test_one_address_cannot_use_all_connections(caplog: pytest.LogCaptureFixture) -> None:
     async with serving(limits=replace(SLOW, connections_per_address=3)) as served:
         connections = served.gateway.client_limits.connections

@@ -304,8 +304,7 @@ async def test_connection_limit_rejects_clients_until_one_disconnects(caplog: py
             finally:
                 writer.close()
 
-        # The session that logged in uses one connection; these use the others.
-        idle = [await asyncio.open_connection("127.0.0.1", port) for _ in range(2)]
+        websockets = [await served.open() for _ in range(3)]
 
         async def is_turned_away() -> bool:
             return not await is_served()
@@ -314,9 +313,9 @@ async def test_connection_limit_rejects_clients_until_one_disconnects(caplog: py
         assert await is_turned_away()
         result = [record for record in caplog.records if "all 3 connections are in use" in record.getMessage()]
         assert len(result) == 1
-        idle[0][1].close()
+        await websockets.pop().close()
         await until(is_served)
-        idle[1][1].close()
+        await asyncio.gather(*(websocket.close() for websocket in websockets))
 
 
 @pytest.mark.slow

@@ -1,0 +1,116 @@
+"""Connection accounting and eviction order. Performs no I/O."""
+
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from operator import attrgetter
+
+
+@dataclass(eq=False, slots=True)
+class Slot:
+    """One connection's entry in a `SlotTable`.
+
+    Attributes:
+        peer: The `rate_key` of the TCP peer.
+        address: The client's `rate_key`. Behind a proxy, it equals `peer` until a request names the client.
+        since_s: The monotonic time at which the connection was accepted or last lost its protection.
+    """
+
+    peer: str
+    address: str
+    since_s: float
+
+
+class SlotTable:
+    """Tracks open connections and selects eviction candidates.
+
+    A slot is evictable unless it is protected. Updates to a released slot are ignored, because a request handler can
+    outlive its connection.
+
+    Args:
+        now_s: Returns the time of a monotonic clock.
+    """
+
+    def __init__(self, now_s: Callable[[], float]) -> None:
+        self._now_s = now_s
+        self._slots: set[Slot] = set()
+        self._protected: set[Slot] = set()
+        self._evictable_by_address: dict[str, set[Slot]] = {}
+        self._count_by_peer: Counter[str] = Counter()
+
+    def __len__(self) -> int:
+        return len(self._slots)
+
+    @property
+    def evictable_total(self) -> int:
+        """The number of evictable slots across all addresses."""
+        return len(self._slots) - len(self._protected)
+
+    def evictable_count(self, address: str) -> int:
+        """Return the number of evictable slots that a client address holds."""
+        return len(self._evictable_by_address.get(address, ()))
+
+    def peer_count(self, peer: str) -> int:
+        """Return the number of slots that a TCP peer holds, including protected slots."""
+        return self._count_by_peer[peer]
+
+    def oldest_evictable(self, address: str) -> Slot | None:
+        """Return the oldest evictable slot of a client address, if any."""
+        return min(self._evictable_by_address.get(address, ()), key=attrgetter("since_s"), default=None)
+
+    def eviction_candidate(self) -> Slot | None:
+        """Return the oldest evictable slot of the addresses that have the most, or None if all are protected."""
+        groups = self._evictable_by_address.values()
+        max_count = max(map(len, groups), default=0)
+        candidates = (slot for group in groups if len(group) == max_count for slot in group)
+        return min(candidates, key=attrgetter("since_s"), default=None)
+
+    def acquire(self, peer: str) -> Slot:
+        """Add an evictable slot for a new connection."""
+        slot = Slot(peer, peer, self._now_s())
+        self._slots.add(slot)
+        self._count_by_peer[peer] += 1
+        self._add_evictable(slot)
+        return slot
+
+    def release(self, slot: Slot) -> None:
+        """Remove a slot."""
+        if slot not in self._slots:
+            return
+        self._slots.remove(slot)
+        self._protected.discard(slot)
+        self._discard_evictable(slot)
+        self._count_by_peer[slot.peer] -= 1
+        if not self._count_by_peer[slot.peer]:
+            del self._count_by_peer[slot.peer]
+
+    def set_address(self, slot: Slot, address: str) -> None:
+        """Attribute an evictable slot to a client address. Its age is unchanged."""
+        if self._discard_evictable(slot):
+            slot.address = address
+            self._add_evictable(slot)
+
+    def protect(self, slot: Slot) -> None:
+        """Exempt a slot from eviction."""
+        if self._discard_evictable(slot):
+            self._protected.add(slot)
+
+    def unprotect(self, slot: Slot) -> None:
+        """Make a protected slot evictable again, and reset its age."""
+        if slot in self._protected:
+            self._protected.remove(slot)
+            slot.since_s = self._now_s()
+            self._add_evictable(slot)
+
+    def _add_evictable(self, slot: Slot) -> None:
+        self._evictable_by_address.setdefault(slot.address, set()).add(slot)
+
+    def _discard_evictable(self, slot: Slot) -> bool:
+        """Remove a slot from the eviction candidates, and return whether it was a candidate."""
+        group = self._evictable_by_address.get(slot.address)
+        if group is None or slot not in group:
+            return False
+        group.remove(slot)
+        if not group:
+            del self._evictable_by_address[slot.address]
+        return True
