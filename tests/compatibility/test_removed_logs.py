@@ -15,6 +15,7 @@ from helios_desktop import api
 from helios_desktop.cli.exit_codes import CommandError
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.saving import rebuild
 from helios_desktop.core.recordings.state_at import state_at_time
 from helios_protocol.timestamps import NS
 from tests.support.command_line import run
@@ -76,10 +77,21 @@ async def test_replay_ignores_log_observations(tmp_path: Path) -> None:
     assert {observer.source for state in states for observer in state.observers.values()} == {"etcd"}
 
 
-async def test_reanalysis_uses_only_live_data(tmp_path: Path) -> None:
-    replay, _warning = await Opener(tmp_path).open(LIVE, 0, reanalyzes=True)
+async def test_reanalysis_refuses_imported_part(tmp_path: Path) -> None:
+    with pytest.raises(api.RecordingError, match="changelog"):
+        await Opener(tmp_path).open(LIVE, 0, reanalyzes=True)
+    with pytest.raises(CommandError, match="changelog"):
+        await run(["incidents", str(LIVE), "--reanalyze"])
 
-    (incident,) = api.read_recording(replay.recording_path).incidents
+    assert await run(["trim", str(LIVE), "--last", "25", "--out", "part.helios"]) == 0
+    assert await run(["incidents", "part.helios", "--reanalyze"]) == 0
+
+
+def test_repair_uses_only_live_data() -> None:
+    copy = Path("copy.helios")
+    rebuild(LIVE, copy, 0)
+
+    (incident,) = api.read_recording(copy).incidents
     assert incident.cause == "stopped"
-    with opened(replay.recording_path) as reader:
+    with opened(copy) as reader:
         assert not list(reader.notable_events("type = 'monitor_suspended'"))

@@ -53,7 +53,7 @@ class CredentialStore:
 
         Returns:
             The credentials, which are empty if the cluster has neither a username nor a token. None if it has a
-            username but no stored secret, so that the user must be asked.
+            username but no stored secret, so that the user must be asked, unless the cluster `is_unsupported`.
         """
         token = None
         password = None
@@ -65,7 +65,8 @@ class CredentialStore:
         if password is None and token is None:
             if self._secrets.has_read_failed(cluster.id):
                 self.pin_legacy_scope(cluster)
-            return None if cluster.username else Credentials()
+            needs_password = bool(cluster.username) and not cluster.is_unsupported
+            return None if needs_password else Credentials(cluster.username)
 
         # Without the password the user cannot log in, so only the token is used.
         username = "" if password is None else cluster.username

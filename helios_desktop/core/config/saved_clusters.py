@@ -39,7 +39,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.net.tls import Tls
-from helios_desktop.core.sources.registry import accepts_tokens
+from helios_desktop.core.sources.registry import SOURCES, accepts_tokens
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_protocol.topics import ALL_TOPICS, Topic
 
@@ -112,6 +112,15 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
             server_name=self.tls_server_name,
             skips_verify=self.insecure_skip_tls_verify,
         )
+
+    @property
+    def is_unsupported(self) -> bool:
+        """Whether the addresses are valid, but this installation cannot connect to any of them."""
+        try:
+            addresses = parse_addresses("\n".join(self.addresses))
+        except AddressError:
+            return False
+        return all(SOURCES[address.source].why_unsupported(address) for address in addresses)
 
     @property
     def needs_secret(self) -> bool:

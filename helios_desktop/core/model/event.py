@@ -40,6 +40,8 @@ _CAUSE_TEXTS: Final = {
     Cause.NOT_HELIOS: "unexpected response",
     Cause.NOT_ADMIN: "access denied",
     Cause.SERVER_CLOSED: "closed by the server",
+    Cause.UNAPPROVED: "approval needed",
+    Cause.UNSUPPORTED: "not supported by this installation",
 }
 
 

@@ -16,7 +16,7 @@ from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import Replay, open_replay
-from helios_desktop.core.recordings.saving import rebuild
+from helios_desktop.core.recordings.saving import reanalyze, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
@@ -90,7 +90,7 @@ class Opener:
             RecordingError: The file is empty or cannot be read.
             CancelledError: The job was cancelled through `run`.
         """
-        find = self._rebuild if reanalyzes else self._find_readable
+        find = partial(self._rebuild, write=reanalyze) if reanalyzes else self._find_readable
 
         def work(progress: Progress) -> _Readable:
             try:
@@ -125,10 +125,12 @@ class Opener:
         copy = self._rebuild(path, now_ns, progress)
         return replace(copy, warning=f"{path} is damaged. {_COPY}", remark="")
 
-    def _rebuild(self, path: Path, now_ns: int, progress: Progress) -> _Readable:
+    def _rebuild(
+        self, path: Path, now_ns: int, progress: Progress, write: Callable[..., Manifest] = rebuild
+    ) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
-        manifest = rebuild(path, target, now_ns, progress=progress)
+        manifest = write(path, target, now_ns, progress=progress)
         return _Readable(target, manifest, remark=f"Judged again. {_COPY}")
 
 

@@ -27,6 +27,7 @@ from helios_desktop.core.journal.copying import (
 )
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.files import (
+    LOGS_REMOVED,
     NewFile,
     NothingRecordedError,
     Progress,
@@ -41,6 +42,7 @@ from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import Within
+from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
 from helios_protocol.timestamps import EpochNs
 
@@ -279,6 +281,16 @@ def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known
     except SamplesError:
         first = states[0]  # of a later program; a reader leaves the graphs empty
     return (first, *states[1:])
+
+
+def reanalyze(source: Path, target: Path, now_ns: EpochNs, progress: Callable[[float], None]) -> Manifest:
+    """Like `rebuild`, but raise `RecordingError` instead of dropping the incidents that were imported from logs."""
+    with open_reader(source) as reader, reading(source):
+        has_logs = any(observation.kind is Kind.LOG for _seq, observation in reader.observations())
+    if has_logs:
+        advice = "Leave out --reanalyze, or trim the recording to its live part."
+        raise RecordingError(f"Cannot reanalyze {source}: a part was imported from logs, and {LOGS_REMOVED} {advice}")
+    return rebuild(source, target, now_ns, progress)
 
 
 def rebuild(

@@ -88,6 +88,8 @@ def _word(row: Row) -> str:
     fault = row.fault
     if fault is None:
         return "no writes"
-    label = RULES[fault.cause].label if fault.cause in RULES else fault.cause
+    if fault.cause not in RULES:
+        return fault.cause_text
+    label = RULES[fault.cause].label
     word = label[:1].lower() + label[1:]
     return f"probably {word}" if fault.is_probable else word

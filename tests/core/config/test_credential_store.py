@@ -124,6 +124,14 @@ async def test_option_approves_only_itself(home: Home, tmp_path: Path) -> None:
         await home.launch(MOVED, insecure_skip_tls_verify=True)
 
 
+async def test_unsupported_cluster_needs_no_password(home: Home, keyring: FakeKeyring) -> None:
+    keyring.saved.clear()
+
+    config = await home.launch(replace(PROD, addresses=("ssh://cp1",)))
+
+    assert config.credentials == Credentials("ada")
+
+
 async def test_files_have_no_scope(home: Home, tmp_path: Path) -> None:
     password_file = tmp_path / "prod.password"
     password_file.write_bytes(b"hush")

@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.rules.rule import Rule, Step, Variant
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import Fault, Incident, Votes, nodes_of
+from helios_desktop.core.model.incident import Fault, Incident, nodes_of
 from helios_desktop.core.model.sentences import members_text, with_noun
 from helios_desktop.core.sources.net.failures import explain
 from helios_protocol.names import sorted_names
@@ -70,7 +70,7 @@ def _fault_steps(
     others = [f"{node} ({starts[node]})" if node in starts else node for node in nodes[1:]]
 
     words = _words(nodes, state) | {"at": time_text(fault.since_ns), "others": members_text(others)}
-    advice = _templates(rule, rule.variant(incident.clues, nodes), state.health.votes, is_over=over_ns is not None)
+    advice = _templates(rule, rule.variant(incident.clues, nodes), is_over=over_ns is not None)
     if over_ns is None and fault.is_probable and rule.doubt:
         advice[0] = advice[0]._replace(why=f"{advice[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
@@ -124,12 +124,10 @@ def _words(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
     }
 
 
-def _templates(rule: Rule, variant: Variant, votes: Votes | None, *, is_over: bool) -> list[Step]:
+def _templates(rule: Rule, variant: Variant, *, is_over: bool) -> list[Step]:
     review = variant.review or rule.review
     if is_over and review is not None:
         return list(review)
-    if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
-        return list(rule.advice_without_quorum)
     return list(variant.advice or rule.advice)
 
 

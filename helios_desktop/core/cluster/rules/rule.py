@@ -195,7 +195,6 @@ class Rule:
         advice: What to do while the fault lasts.
         review: What to do when the fault is over; None to use `advice`.
         variants: More specific texts, by the suffix of a clue's kind.
-        advice_without_quorum: Replaces `advice` if too few voters are left, so that the members cannot be changed.
         topic: Conditions with the same topic share an incident; by default, each has its own.
         explains: The rules whose findings are only symptoms of this fault if the same member has them at the same time.
             There must be no cycle.
@@ -234,7 +233,6 @@ class Rule:
     advice: Sequence[Step]
     review: Sequence[Step] | None
     variants: Mapping[str, Variant] = field(default_factory=dict, hash=False)
-    advice_without_quorum: Sequence[Step] = ()
     topic: str = ""
     explains: AbstractSet[str] = frozenset()
     doubt: str = ""
