@@ -71,6 +71,7 @@ class Alert(Struct, frozen=True, gc=False):
         times: How often the condition has occurred; more than 1 if it came back soon after it had cleared.
         nodes: The members that `text` is about.
         troubles: What was announced so far; see `Urgency`.
+        is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
     """
 
     number: int
@@ -84,6 +85,7 @@ class Alert(Struct, frozen=True, gc=False):
     times: int = 1
     nodes: tuple[str, ...] = ()
     troubles: frozenset[Trouble] = frozenset()
+    is_end_seen: bool = True
 
     @property
     def key(self) -> AlertKey:

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, Condition
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.alerts.continuity import AlertContinuity
 from helios_desktop.core.alerts.notifier import Notifier, local_time
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings import AlertSettings
@@ -52,6 +53,7 @@ class ClusterAlerting:
         self._now = now
         # Numbers start at the current time, so that none is reused after a restart or after reopening the cluster.
         self._alerts = Alerts(last_number=int(now().timestamp()))
+        self._continuity = AlertContinuity()
         self._waiting: dict[int, Alert] = {}
         self._notified: set[int] = set()
         self.source: Monitor | None = None
@@ -96,6 +98,8 @@ class ClusterAlerting:
                 self._alerts = replace(shifted(self._alerts, event.body.by_ns), pending={}, cleared={})
                 self.notifier.shift(event.body.by_ns)
         found = find_conditions(self.source.state, events)
+        addresses = {address.name for address in self.source.config.addresses}
+        found = self._continuity.apply(found, self._alerts, self.source.state, addresses)
         conditions = (*found.conditions, *_not_recording(self.source))
         before = self._alerts
         self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)

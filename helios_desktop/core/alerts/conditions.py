@@ -33,10 +33,12 @@ class EndedCondition(Struct, frozen=True, gc=False):
     Attributes:
         text: The final description, for the resolved alert.
         until_ns: When the condition ended.
+        is_end_seen: False if it ended unobserved at some time before `until_ns`.
     """
 
     text: str
     until_ns: EpochNs
+    is_end_seen: bool = True
 
 
 class ConditionReport(Struct, frozen=True, gc=False):
@@ -109,12 +111,14 @@ def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, trouble
 
     health = state.health
     incidents = [incident for incident in state.open_incidents if may_continue(incident, troubles)]
-    if health.level in {Health.UNKNOWN, Health.CRITICAL} or any(incident.subject == subject for incident in incidents):
+    is_unknown = health.level is Health.UNKNOWN and health.writes is not Writes.WORKING
+    if is_unknown or health.level is Health.CRITICAL or any(incident.subject == subject for incident in incidents):
         return False
-    return not any(_is_out(state, node) for node in nodes)
+    return not any(is_out(state, node) for node in nodes)
 
 
-def _is_out(state: ClusterState, node: str) -> bool:
+def is_out(state: ClusterState, node: str) -> bool:
+    """Return whether the node is still a member, but is not known to be reachable."""
     member = state.health.members.get(node)
     return member is not None and member.reachability is not Reachability.REACHABLE
 
@@ -178,7 +182,8 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
         incident = event.body
         if isinstance(incident, Incident) and incident.until_ns is not None:
             text = f"{incident.sentence} {WITHDRAWAL}" if incident.withdrawn_outages else incident.sentence
-            yield ("incident", incident.subject), EndedCondition(text, incident.until_ns)
+            last_fault = max(incident.faults, key=lambda fault: fault.until_ns or 0)
+            yield ("incident", incident.subject), EndedCondition(text, incident.until_ns, last_fault.is_end_seen)
 
 
 def is_reporting(observer: ObserverState) -> bool:
@@ -314,9 +319,11 @@ def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tu
         elif alert.kind in report.unknown:
             active[key] = alert  # its resolve delay starts again
         else:
-            ended = report.ended.get(key, EndedCondition(alert.text, now_ns))
+            ended = report.ended.get(key, EndedCondition(alert.text, now_ns, alert.is_end_seen))
             cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
-            ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
+            ending = replace(
+                alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns), is_end_seen=ended.is_end_seen
+            )
             delay_s = _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1]
             if now_ns - cleared_ns < delay_s * NS:
                 active[key] = ending

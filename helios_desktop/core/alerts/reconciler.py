@@ -226,8 +226,8 @@ class Reconciler:
             until_ns = check.alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
             ended = notification_log.ended(entry, active.text, until_ns, is_end_seen=False)
         else:
-            text = active.text if entry.kind == "observer_lost" else seen.text
-            ended = notification_log.ended(entry, text, seen.until_ns or 0)
+            text = active.text if entry.kind == "observer_lost" and seen.is_end_seen else seen.text
+            ended = notification_log.ended(entry, text, seen.until_ns or 0, is_end_seen=seen.is_end_seen)
             if seen in check.changed and check.decides(entry.kind):
                 return ended
         checks = self._count("over", active.id, entry.objections)

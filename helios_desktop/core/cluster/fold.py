@@ -29,6 +29,7 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
     apply_reading,
     apply_tick,
     close_connection,
+    end_gap,
     gap_event,
     gaps_after,
     is_failure_a_gap,
@@ -125,6 +126,9 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
         return state, ()
     if _is_log_import(state, observation, change):
         return state, ()
+
+    if change is not None and change.cause is Cause.ADDRESS_REMOVED:
+        return _remove_observer(state, change, observation)
 
     state = _with_room_for(state, observation.observer)
     before = _observer(state, observation.observer, "" if change is None else change.source)
@@ -272,6 +276,20 @@ def _is_log_import(state: ClusterState, observation: Observation, change: Connec
     if change is None:
         return observation.kind is Kind.LOG
     return change.source == LOG_SOURCE or (change == ConnectionChange(Phase.CLOSED) and not state.observers)
+
+
+def _remove_observer(state: ClusterState, change: ConnectionChange, observation: Observation) -> FoldResult:
+    """Forget an address that the user has removed. Its node stays a member, and open incidents continue."""
+    observer = _observer(state, observation.observer, change.source)
+    events = _connection_events(state, observer, change, observation)
+    gaps, ended_gap = end_gap(state.gaps, state.now_ns, observer.name, "disconnected")
+    if ended_gap is not None:
+        events.append(gap_event(ended_gap, _node_of(state, observer), observation))
+
+    observers = {name: other for name, other in state.observers.items() if name != observer.name}
+    state = replace(state, observers=observers, gaps=gaps, outdated=Outdated.VERDICT)
+    state, view_events = view.update_view(state, observation)
+    return state, (*events, *view_events)
 
 
 def _with_room_for(state: ClusterState, observer: str) -> ClusterState:

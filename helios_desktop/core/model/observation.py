@@ -124,6 +124,7 @@ class Cause(StrEnum):
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
     TOO_MUCH_DATA = "too_much_data"  # the server exceeded what it can add to the journal per minute
+    ADDRESS_REMOVED = "address_removed"  # the user removed the address while the monitor was running
     UNAPPROVED = "unapproved"  # the host or its TLS settings are outside the scope of the stored secret
     UNSUPPORTED = "unsupported"  # this installation cannot connect to such an address
     SLOW_LINK = "slow_link"  # data arrives, but so slowly that messages are late

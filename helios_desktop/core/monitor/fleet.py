@@ -140,6 +140,8 @@ class Fleet:
             self._start_watching(opened)
         else:
             self._apply(opened, _merged(opened.config, config))
+            if config.credentials.is_typed and opened.monitor is not None:
+                opened.monitor.reconnect_now()  # unlike an edit, signing in ends a Disconnect
 
         await opened.is_ready.wait()
         return opened
@@ -189,10 +191,12 @@ class Fleet:
     def _apply(self, opened: OpenCluster, config: ClusterConfig) -> None:
         """Give new settings to the running monitor, or replace it if it cannot adopt them."""
         is_retry = self._allow_typed_password(config)
-        continues = not is_retry and self._is_running(opened) and _try_to_continue(opened, config)
+        continues = self._is_running(opened) and _try_to_continue(opened, config)
         skips_verify_once = config.skips_verify_once or opened.config.skips_verify_once
         opened.config = replace(config, former_addresses=opened.config.addresses, skips_verify_once=skips_verify_once)
         if continues:
+            if is_retry and opened.monitor is not None:
+                opened.monitor.reconnect_now()
             self._notify()
         else:
             self._cancel(opened)
@@ -320,16 +324,16 @@ def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
 
 
 def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
-    """Return whether the monitor continues with these settings. It is given the name and any further addresses."""
+    """Apply the settings to the running monitor. Return False if they need a new monitor."""
     present = replace(opened.config, login_path=config.login_path)  # that may have been learnt since
     monitor = opened.monitor
     if monitor is None:
         return present == config
-    if replace(present.named_like(config), addresses=config.addresses) != config:
-        return False
-    if any(monitor.config.is_approved(address) != config.is_approved(address) for address in present.addresses):
-        return False
-    if present.addresses != config.addresses and not monitor.add_gateways(config):
+    if present.saved_id != config.saved_id or not opened.is_ready.is_set():
+        return False  # the cluster has another history, or this monitor is already being replaced
+    if monitor.reconfigure(config):
+        return True
+    if present.named_like(config) != config or monitor.config.unapproved != config.unapproved:
         return False
 
     # Without a change, a name that a recorder has sent stays.

@@ -1,10 +1,12 @@
 """The sessions of one monitor: one per address, and one per member that is found, each within its limits."""
 
 import asyncio
+import dataclasses
 import logging
 import random
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple, Protocol
+from weakref import WeakSet
 
 from msgspec.structs import replace
 
@@ -35,6 +37,7 @@ from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
+from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.retry import Retries
 from helios_desktop.core.sources.pace import Pace
@@ -66,12 +69,12 @@ class SessionOwner(Protocol):
 
 
 class _Target(NamedTuple):
-    """What a session was opened with."""
+    """The settings that a session was opened with. `endpoint` is None if the address was not approved."""
 
     address: Address
     node: str | None
     credentials: Credentials
-    is_approved: bool
+    endpoint: Endpoint | None
 
 
 class MemberSessions:
@@ -113,6 +116,8 @@ class MemberSessions:
         self._group: asyncio.TaskGroup | None = None
         self.by_name: dict[str, SourceSession] = {}
         self._targets: dict[str, _Target] = {}
+        self._superseded = WeakSet[SourceSession]()
+        """Closing sessions whose last observations must not overwrite the state of their successors."""
         self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
         """The first exception that an observation of a session raises, or None if the session has sent too much."""
         self._allowances: dict[str, Allowance] = {}
@@ -200,18 +205,46 @@ class MemberSessions:
         """Read the credentials again, and replace the rejected sessions that have other ones."""
         read = self._owner.config.read_credentials
         credentials = None if read is None else await read()
-        if credentials is None or self._group is None:
+        # An edit during the read takes precedence.
+        if credentials is None or read is not self._owner.config.read_credentials:
             return
 
-        config = self._owner.config.with_reloaded(credentials)
-        self._owner.config = config
-        for name in sorted(self._retries.waiting.keys() & self.by_name.keys()):
+        self._owner.config = self._owner.config.with_reloaded(credentials)
+        rejected_names = self._retries.waiting.keys() & self.by_name.keys()
+        if any(self._targets[name].credentials != credentials for name in rejected_names):
+            _log.warning("%s: connecting with the new credentials", self._owner.config.name)
+            self._refused.allow(credentials)
+        self.replace_outdated(rejected_names)
+
+    # Changed settings
+
+    def replace_outdated(self, names: Iterable[str]) -> None:
+        """Replace the sessions with these names if their address, credentials or TLS settings have changed."""
+        addresses = {address.name: address for address in self._owner.config.addresses}
+        for name in sorted(names):
             target = self._targets[name]
-            if target.credentials != credentials or target.is_approved != config.is_approved(target.address):
-                _log.warning("%s: connecting with the new credentials", name)
-                self._refused.allow(credentials)
+            address = addresses.get(name, target.address)
+            if self._group is not None and self._target(address, target.node) != target:
+                self._superseded.add(self.by_name[name])
                 self.by_name.pop(name).stop()
-                self._start_session(self._group, name, target.address, target.node)
+                self._start_session(self._group, name, address, target.node)
+
+    def remove(self, name: str) -> None:
+        """Stop the session of an address that the user has removed, and record why."""
+        source = self._targets[name].address.source
+        self._superseded.add(self.by_name[name])
+        self.stop(name)
+        self._announce(name, ConnectionChange(Phase.CLOSED, Cause.ADDRESS_REMOVED, source=source))
+
+    def _target(self, address: Address, node: str | None) -> _Target:
+        # The login path is only a hint, which the sessions themselves have learned.
+        config = dataclasses.replace(self._owner.config, login_path="")
+        endpoint = config.endpoint(address) if config.is_approved(address) else None
+        return _Target(address, node, config.credentials, endpoint)
+
+    def _announce(self, name: str, change: ConnectionChange) -> None:
+        observer = self._owner.state.observers.get(name) or ObserverState(name)
+        self._on_observation(connection_observation(name, observer.connection.epoch, self._steady_ns(), change))
 
     # Starting and ending one session
 
@@ -277,10 +310,7 @@ class MemberSessions:
             # The session is replaced before the pause, so that the new one gets what the user asks for meanwhile.
             session = self._open_session(name, address, node)
             self.by_name[name] = session
-
-            observer = self._owner.state.observers.get(name) or ObserverState(name)
-            change = replace(change, source=address.source)
-            self._on_observation(connection_observation(name, observer.connection.epoch, self._steady_ns(), change))
+            self._announce(name, replace(change, source=address.source))
 
         group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
 
@@ -289,13 +319,17 @@ class MemberSessions:
         source = SOURCES[address.source]
         self._session_ends[name] = asyncio.get_running_loop().create_future()
         self._allowances[name] = Allowance(source.max_bytes_per_minute)
-        self._targets[name] = _Target(address, node, config.credentials, config.is_approved(address))
+        self._targets[name] = self._target(address, node)
+
+        def on_observation(observation: Observation) -> None:
+            if session not in self._superseded:
+                self._on_observation(observation)
 
         observer = self._owner.state.observers.get(name)
         can_be_relayed = len(config.addresses) == 1 and node is None
         options = SessionOptions(
             name,
-            on_observation=self._on_observation,
+            on_observation=on_observation,
             now_ns=self._steady_ns,
             rng=self._rng,
             phase_ns=self._phase_ns,
@@ -311,12 +345,8 @@ class MemberSessions:
             relay_protocols=OFFERED_PROTOCOLS if can_be_relayed else (),
             on_relayed=self._on_relayed,
         )
-        if failure := source.why_unsupported(address):
-            return RejectedSession(source.name, failure, options)
-        try:
-            return source.open_session(config.endpoint(address), options)
-        except CallError as error:
-            return RejectedSession(source.name, error.failure, options)
+        session = _new_session(config, address, options)
+        return session
 
     def stop(self, name: str) -> None:
         """Stop and remove the session with this observer name. Raises `KeyError` if it is not in `by_name`."""
@@ -446,6 +476,16 @@ class MemberSessions:
             # Finding that a session lacks a protocol is slow, and this runs at each tick.
             if observer is not None and observer.capabilities.has_topics and isinstance(session, GatewaySession):
                 session.poll(messages_to_poll(self._owner.state, observer, now_ns), histograms_of(observer))
+
+
+def _new_session(config: ClusterConfig, address: Address, options: SessionOptions) -> SourceSession:
+    source = SOURCES[address.source]
+    if failure := source.why_unsupported(address):
+        return RejectedSession(source.name, failure, options)
+    try:
+        return source.open_session(config.endpoint(address), options)
+    except CallError as error:
+        return RejectedSession(source.name, error.failure, options)
 
 
 def internal_error(error: Exception, now_ns: EpochNs, pause_s: float) -> ConnectionChange:

@@ -311,22 +311,28 @@ class Monitor:
         """Adopt the name, the label and the saved ID of `config`. All connections stay."""
         self.config = dataclasses.replace(self.config.named_like(config), saved_id=config.saved_id)
 
-    def add_gateways(self, config: ClusterConfig) -> bool:
-        """Connect to the new addresses in `config`. Open connections and other settings stay.
+    def reconfigure(self, config: ClusterConfig) -> bool:
+        """Apply new connection settings, and replace only the affected sessions. Open incidents continue.
 
         Returns:
-            False if nothing was changed, and a new monitor is needed: `config` lacks a current address, or this monitor
-            is not running, is relayed, or does not have exactly one session per address.
+            False if nothing was changed, and a new monitor is needed. That is the case unless this monitor is running,
+            connects directly to one Helios gateway per address, and keeps at least one address.
         """
-        if self._group is None or self.is_relayed:
-            return False
-        has_session_per_address = self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
-        keeps_all_addresses = set(self.config.addresses) <= set(config.addresses)
-        if not (has_session_per_address and keeps_all_addresses):
+        old_names = {address.name for address in self.config.addresses}
+        new_names = {address.name for address in config.addresses}
+        is_direct = not (self.is_relayed or _connects_to_members(self.config) or _connects_to_members(config))
+        has_session_per_address = self._sessions.by_name.keys() == old_names
+        if self._group is None or not (is_direct and has_session_per_address) or old_names.isdisjoint(new_names):
             return False
 
-        self.config = dataclasses.replace(self.config, addresses=config.addresses, credentials=config.credentials)
+        was_disconnected = self.state.is_disconnected
+        self.config = config
+        for name in sorted(old_names - new_names):
+            self._sessions.remove(name)
+        self._sessions.replace_outdated(self._sessions.by_name)
         self._sessions.start(self._group)
+        if was_disconnected:
+            self.disconnect()
         return True
 
     def reconnect_now(self) -> None:

@@ -152,16 +152,14 @@ def secrets_in(credentials: Credentials) -> set[str]:
     return {credentials.password, credentials.token} - {""}
 
 
-def run_machine(machine_settings: settings) -> None:
-    run_state_machine_as_test(CredentialMachine, settings=machine_settings)  # type: ignore[no-untyped-call]
-
-
 def test_no_secret_leaks() -> None:
-    run_machine(SETTINGS)
+    run_state_machine_as_test(CredentialMachine, settings=SETTINGS)
 
 
 def test_missing_check_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ClusterConfig, "is_approved", lambda _config, _address: True)
 
     with pytest.raises(AssertionError, match="secret leaked"):
-        run_machine(settings(SETTINGS, phases=[Phase.generate], report_multiple_bugs=False))
+        run_state_machine_as_test(
+            CredentialMachine, settings=settings(SETTINGS, phases=[Phase.generate], report_multiple_bugs=False)
+        )

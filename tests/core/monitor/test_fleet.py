@@ -9,14 +9,11 @@ from dataclasses import replace
 import pytest
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.demo.fault_client import DemoClient
-from helios_protocol.endpoints import LoginAnswer
 from tests.support.waiting import until
 
 
@@ -120,23 +117,6 @@ async def test_new_password_restarts_the_monitor_when_the_journal_is_free(driver
     assert opened.monitor is not None
     assert opened.monitor.config.credentials.password == "new"
     assert driver.fleet.opened == (opened,)
-
-
-async def test_refused_password_is_retried_if_the_user_enters_it_again(driver: FleetWithoutNetwork) -> None:
-    config = config_of("a")
-
-    async def refuse() -> LoginAnswer:
-        raise CallError(Failure(Cause.BAD_CREDENTIALS))
-
-    opened = await driver.fleet.open(config)
-    with pytest.raises(CallError):
-        await driver.fleet.refused.log_in(config.credentials, "a", refuse, is_renewal=True)
-    await driver.fleet.open(config)
-    assert driver.events == ["begin a"]
-    typed = replace(config, credentials=replace(config.credentials, is_typed=True))
-    for _time in range(2):
-        assert await driver.fleet.open(typed) is opened
-        assert driver.events == ["begin a", "end a", "begin a"]
 
 
 async def test_closed_cluster_is_removed_immediately(driver: FleetWithoutNetwork) -> None:

@@ -274,7 +274,7 @@ async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_pa
             watch(config, tmp_path, lambda: time.time_ns() + 9 * DAY_S * NS, monitors.append, pytest.fail)
         )
         await until(lambda: monitors and monitors[0].state.members)
-        assert monitors[0].add_gateways(
+        assert monitors[0].reconfigure(
             ClusterConfig("prod", parse_addresses(f"{server.url},localhost:1"), Credentials())
         )
         await until(lambda: parse_key(["localhost:1"]).places < list_histories(tmp_path)[0].key.places)

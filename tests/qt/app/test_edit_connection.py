@@ -451,7 +451,7 @@ async def test_warning_about_another_cluster_stays_after_an_edit(start: Start, l
 
         monitor = monitor_of(window)
         dialog = await edit(window)
-        new_password(site).act(dialog.form)
+        enter(dialog.form, address=site.server.url.replace("127.0.0.1", "localhost"), password=PASSWORD)
         await accept(window, dialog)
         await until(lambda: monitor_of(window) is not monitor and shows_leader(window))
         assert window.panels.banner.text.startswith("This may be another cluster")

@@ -376,6 +376,17 @@ class _Facts:
         return self.quiet_ns <= max(self.evidence.capabilities.status_period_ns, self.usual_pause_ns) + 2 * NS
 
     @property
+    def awaits_quorum(self) -> bool:
+        """Writes were probably stopped by silent members, and a quorum has not reported since.
+
+        Silence also stops counting while the monitor reconnects, or if an address is removed. Neither is a recovery.
+        """
+        evidence = self.evidence
+        outages = evidence.state.outages
+        is_outage_open = bool(outages) and outages[-1].is_probable and outages[-1].ended_ns is None
+        return is_outage_open and evidence.lacks_quorum_without(len(evidence.voters - evidence.valid_observers.keys()))
+
+    @property
     def wrote_as_usual(self) -> bool:
         """The last write is within three usual pauses, so that a write every few seconds does not flicker."""
         return self.quiet_ns <= min(max(3 * self.usual_pause_ns, self.evidence.paced(_MIN_IDLE_NS)), commits.MAX_GAP_NS)
@@ -450,6 +461,7 @@ _VERDICTS: Final = (
     _Row("waiting", lambda f: not (f.is_led and f.nothing_waits), Writes.UNKNOWN),
     _Row("usual_pause", lambda f: f.wrote_as_usual and not f.has_paused, Writes.WORKING),
     _Row("unmeasured", lambda f: f.paused_unmeasured, Writes.UNKNOWN, _UNMEASURED),
+    _Row("quorum_unconfirmed", lambda f: f.awaits_quorum, Writes.UNKNOWN),
     _Row("idle", lambda _facts: True, Writes.IDLE),
 )
 """The first row that holds is the verdict."""

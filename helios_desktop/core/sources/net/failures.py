@@ -36,6 +36,7 @@ class Texts(NamedTuple):
 MESSAGES: Final = {
     Cause.NONE: Texts("", ""),
     Cause.ASKED: Texts("Disconnected by you", ""),
+    Cause.ADDRESS_REMOVED: Texts("Address removed", "To monitor it again, add it with Edit connection."),
     Cause.UNKNOWN_HOST: Texts("Host not found (DNS)", "Check the address and your network connection."),
     Cause.REFUSED: Texts(
         "Connection refused",

@@ -1,0 +1,225 @@
+"""Keep alerts open across connection edits until their end is observed. Performs no I/O.
+
+An incident normally resolves its own alert. That is not enough if a new run has replaced the incident, or if an edit
+has removed the address of an affected node. Such an alert is held until its nodes recover or leave the cluster.
+"""
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
+from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, EndedCondition, is_out, seems_over
+from helios_desktop.core.alerts.reconciler import UNSEEN_END_CHECKS
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.sentences import members_text
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import EpochNs
+
+_Result = Condition | EndedCondition
+
+
+@dataclass
+class _TrackedAlert:
+    """The state of an incident's alert that must outlive the incident.
+
+    Attributes:
+        text: The incident's latest description.
+        members: The cluster's members when the alert began, to recognize a different cluster.
+        nodes: The affected nodes whose recovery has not been observed.
+        is_held: The end of an incident no longer resolves the alert by itself.
+        healthy_checks: The times of the consecutive checks in which a held alert seemed over.
+    """
+
+    text: str
+    members: frozenset[str]
+    nodes: set[str] = field(default_factory=set)
+    is_held: bool = False
+    healthy_checks: list[EpochNs] = field(default_factory=list)
+
+    def is_same_cluster(self, state: ClusterState) -> bool:
+        return not self.members.isdisjoint(state.members)
+
+
+class AlertContinuity:
+    """Adjusts condition reports for connection edits. Use one instance for all checks and runs of a cluster."""
+
+    def __init__(self) -> None:
+        self._tracked: dict[AlertKey, _TrackedAlert] = {}
+        self._aliases: dict[AlertKey, AlertKey] = {}
+        """Maps the keys of a new run's incidents to the keys of the alerts that they continue."""
+        self._known_addresses: set[str] = set()
+        self._removed_addresses: set[str] = set()
+        self._address_by_node: dict[str, str] = {}
+
+    def apply(
+        self, report: ConditionReport, alerts: Alerts, state: ClusterState, addresses: Collection[str]
+    ) -> ConditionReport:
+        """Return the report to pass to `check_alerts`. Call this once per check.
+
+        Args:
+            report: The result of `find_conditions`.
+            alerts: The result of the previous check.
+            state: The state that was checked.
+            addresses: The `Address.name` of each configured address.
+        """
+        self._remember_addresses(state, addresses)
+        active = {key: alert for key, alert in alerts.active.items() if key not in alerts.cleared}
+
+        report = self._with_aliases(report, alerts)
+        conditions = {condition.key: condition for condition in report.conditions}
+        self._track(conditions, active, state)
+
+        results: dict[AlertKey, _Result] = {**conditions, **report.ended}
+        for key, alert in active.items():
+            if key in self._tracked:
+                results[key] = self._check_incident(alert, results.get(key), state)
+            elif alert.kind == "observer_lost" and alert.subject in self._removed_addresses:
+                results[key] = self._check_removed_address(alert, state)
+
+        return replace(
+            report,
+            conditions=tuple(result for result in results.values() if isinstance(result, Condition)),
+            ended={key: result for key, result in results.items() if isinstance(result, EndedCondition)},
+        )
+
+    def _check_incident(self, alert: Alert, found: _Result | None, state: ClusterState) -> _Result:
+        tracked = self._tracked[alert.key]
+        unmonitored = dict(self._unmonitored_nodes(tracked, state))
+        if found is not None and not (tracked.is_held or unmonitored):
+            return found
+
+        tracked.is_held = True
+        if end := _confirm_end(tracked, alert, found, state):
+            return end
+        condition = found if isinstance(found, Condition) else _held_condition(alert, tracked.text)
+        return _with_restore_advice(condition, unmonitored)
+
+    def _check_removed_address(self, alert: Alert, state: ClusterState) -> _Result:
+        """End the alert about a removed address, such as a typo, unless nothing else shows that its node is well."""
+        text = f"The address {alert.subject} was removed from the connection settings."
+        nodes = [node for node, address in self._address_by_node.items() if address == alert.subject]
+        if not any(is_out(state, node) or not state.members for node in nodes):
+            return EndedCondition(text, state.now_ns, is_end_seen=False)
+
+        unmonitored = {} if _may_have_other_source(state) else dict.fromkeys(nodes, alert.subject)
+        return _with_restore_advice(_held_condition(alert, text), unmonitored)
+
+    def _remember_addresses(self, state: ClusterState, addresses: Collection[str]) -> None:
+        self._known_addresses.update(addresses)
+        self._removed_addresses = self._known_addresses.difference(addresses)
+        for observer in state.observers.values():
+            node = state.last_known_node(observer)
+            if node is not None and node in state.members and observer.name in addresses:
+                self._address_by_node[node] = observer.name
+
+    def _with_aliases(self, report: ConditionReport, alerts: Alerts) -> ConditionReport:
+        """Give an incident the key of a held alert on its topic. A new run starts again at "health", not "health+"."""
+        keys = {condition.key for condition in report.conditions} | report.ended.keys()
+        if keys.isdisjoint(self._aliases):
+            self._aliases = {}
+
+        orphans = {key for key, tracked in self._tracked.items() if tracked.is_held} - keys
+        for kind, subject in sorted(orphans):
+            first_key = kind, subject.rstrip("+")
+            if first_key in keys and first_key not in alerts.active and first_key not in self._aliases:
+                # The keys are swapped, so that a further incident of the new run gets an alert of its own.
+                self._aliases[first_key] = kind, subject
+                self._aliases[kind, subject] = first_key
+
+        conditions = (replace(condition, subject=self._alias(condition.key)[1]) for condition in report.conditions)
+        ended = {self._alias(key): end for key, end in report.ended.items()}
+        return replace(report, conditions=tuple(conditions), ended=ended)
+
+    def _alias(self, key: AlertKey) -> AlertKey:
+        return self._aliases.get(key, key)
+
+    def _track(
+        self, conditions: Mapping[AlertKey, Condition], active: Collection[AlertKey], state: ClusterState
+    ) -> None:
+        self._tracked = {key: tracked for key, tracked in self._tracked.items() if key in active}
+        for tracked in self._tracked.values():
+            if tracked.is_held and tracked.is_same_cluster(state):
+                tracked.nodes = {node for node in tracked.nodes if is_out(state, node)}
+
+        for incident in state.open_incidents:
+            key = self._alias(("incident", incident.subject))
+            if key not in conditions:
+                continue
+            tracked = self._tracked.setdefault(key, _TrackedAlert("", frozenset(state.members)))
+            tracked.text = conditions[key].text
+            if not tracked.is_held:
+                tracked.nodes = {span.node for span in incident.spans if span.is_open and span.node}
+
+    def _unmonitored_nodes(self, tracked: _TrackedAlert, state: ClusterState) -> Iterator[tuple[str, str]]:
+        """Yield the ID and the removed address of each affected node on which nothing reports any more."""
+        if not state.members:
+            return  # a new run is still connecting
+
+        if _may_have_other_source(state) and tracked.is_same_cluster(state):
+            return
+
+        # If a node was down from the start, its address is among those that never named a node.
+        nameless_addresses = self._removed_addresses.difference(self._address_by_node.values())
+        watched_nodes = {observer.node for observer in state.active_observers}
+        for node in sorted_names(tracked.nodes - watched_nodes):
+            address = self._address_by_node.get(node)
+            if address is None:
+                if nameless_addresses:
+                    yield node, " or ".join(sorted(nameless_addresses))
+            elif address in self._removed_addresses:
+                yield node, address
+
+
+def _may_have_other_source(state: ClusterState) -> bool:
+    """Return whether peers report on a node without an address, or a server that has not responded yet may be it."""
+    has_nameless_server = any(observer.node is None for observer in state.active_observers)
+    return has_nameless_server or state.has_peer_reports or state.lists_servers
+
+
+def _confirm_end(
+    tracked: _TrackedAlert, alert: Alert, found: _Result | None, state: ClusterState
+) -> EndedCondition | None:
+    """Count a check of a held alert, and return its end if that is now confirmed."""
+    if tracked.nodes or not tracked.is_same_cluster(state):
+        tracked.healthy_checks.clear()
+        return None
+    if isinstance(found, EndedCondition):
+        return found
+
+    trouble_names = {trouble.name for trouble in alert.troubles}
+    if found is not None or not seems_over(alert.key, (), state, trouble_names):
+        tracked.healthy_checks.clear()
+        return None
+    tracked.healthy_checks.append(state.now_ns)
+    if len(tracked.healthy_checks) < UNSEEN_END_CHECKS:
+        return None
+
+    outcomes = [
+        f"{node} has recovered." if node in state.members else f"{node} was removed from the cluster."
+        for node in alert.nodes
+    ]
+    text = " ".join(outcomes) or "The cluster has recovered."
+    return EndedCondition(text, tracked.healthy_checks[0], is_end_seen=False)
+
+
+def _held_condition(alert: Alert, text: str) -> Condition:
+    return Condition(alert.kind, alert.subject, text, Severity.NOTICE, nodes=alert.nodes, named=alert.troubles)
+
+
+def _with_restore_advice(condition: Condition, address_by_node: Mapping[str, str]) -> Condition:
+    """Add one trouble per unmonitored node, which makes a single update due."""
+    if not address_by_node:
+        return condition
+
+    troubles = {Trouble(f"unmonitored {node}") for node in address_by_node}
+    addresses = ", ".join(dict.fromkeys(address_by_node.values()))
+    advice = (
+        f"Helios Desktop no longer monitors {members_text(list(address_by_node))}, so this alert stays open. "
+        f"To detect a recovery, restore {addresses} with Edit connection."
+    )
+    return replace(
+        condition, text=f"{condition.text} {advice}", due=condition.due | troubles, named=condition.named | troubles
+    )

@@ -1,0 +1,353 @@
+"""Editing a connection during a fault changes neither its incidents nor its alerts.
+
+Real sessions connect to gateways that send only the guide's messages, and alerts go to a real webhook, in virtual time.
+"""
+
+import asyncio
+import random
+import sys
+from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack
+from dataclasses import replace
+from functools import cache
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+from aiohttp.typedefs import Handler, Middleware
+
+from helios_desktop.core.alerts.alerting import ClusterAlerting
+from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls
+from helios_protocol.timestamps import NS
+from helios_system.tasks import in_background
+from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
+from tests.support.virtual_time import VirtualTimeLoop
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="virtual time needs synchronous loopback delivery")
+
+NODES = ("node1", "node2", "node3")
+NODE_FAILURE = ("node3",)
+QUORUM_LOSS = ("node2", "node3")
+FAULTS = pytest.mark.parametrize("fault", [NODE_FAILURE, QUORUM_LOSS], ids=["node failure", "quorum loss"])
+
+
+def now_ns() -> int:
+    return 1_800_000_000 * NS + round(asyncio.get_running_loop().time() * NS)
+
+
+class Site:
+    """A monitored cluster of three nodes, which commits as long as it has a quorum."""
+
+    def __init__(self) -> None:
+        self.servers: dict[str, GuideServer] = {}
+        self.monitors: list[Monitor] = []
+        self.alerts: list[dict[str, Any]] = []
+        self.fleet = Fleet(self._watch, Mock())
+
+    async def start(self, stack: AsyncExitStack) -> None:
+        """Start the servers, the webhook and the monitor, and wait until the cluster is healthy."""
+        for node in NODES:
+            server = await stack.enter_async_context(guide_server(self._proxy(node)))
+            state = "Leader" if node == "node1" else "Follower"
+            server.status |= {"node_id": node, "state": state, "peers": [peer for peer in NODES if peer != node]}
+            self.servers[node] = server
+
+        webhook = await stack.enter_async_context(RawTestServer(self._receive))
+        settings = AlertSettings(webhook=str(webhook.make_url("/")))
+        self.alerting = ClusterAlerting(lambda: settings, Notifier(lambda: settings, None))
+        await stack.enter_async_context(in_background(self.alerting.notifier.run(), "notifier"))
+
+        stack.push_async_callback(self.fleet.end)
+        config = ClusterConfig("prod", self.addresses(*NODES), Credentials(USERNAME, PASSWORD), saved_id="prod")
+        self.cluster = await self.fleet.open(config)
+        await self.advance(15)
+
+    def _proxy(self, node: str) -> Middleware:
+        @web.middleware
+        async def forward(request: web.Request, handler: Handler) -> web.StreamResponse:
+            if not self.servers[node].is_running:
+                raise web.HTTPBadGateway
+            await asyncio.sleep(1)  # so that the monitor evaluates the cluster while a session reconnects
+            return await handler(request)
+
+        return forward
+
+    async def _receive(self, request: web.BaseRequest) -> web.Response:
+        self.alerts.append(await request.json())
+        return web.Response()
+
+    async def _watch(self, config: ClusterConfig, on_monitor: OnMonitor, _on_message: OnMessage) -> None:
+        monitor = Monitor(config, now_ns=now_ns, rng=random.Random(1), refused=self.fleet.refused)
+        self.monitors.append(monitor)
+        self.alerting.follow(monitor)
+        on_monitor(monitor)
+        await monitor.run()
+
+    def addresses(self, *nodes: str, host: str = "127.0.0.1") -> tuple[Address, ...]:
+        """Return the addresses of these nodes' gateways."""
+        return tuple(replace(parse_address(self.servers[node].url), host=host) for node in nodes)
+
+    async def advance(self, seconds: int) -> None:
+        """Let virtual time pass."""
+        for _ in range(seconds):
+            if sum(server.is_running for server in self.servers.values()) >= 2:
+                for server in self.servers.values():
+                    server.status["commit_index"] += 1
+                    server.status["last_applied"] += 1
+            await asyncio.sleep(1)
+
+    async def edit(self, **changes: Any) -> None:
+        """Change the connection, as *Edit connection* does."""
+        await self.fleet.reconfigure(self.cluster, replace(self.cluster.config, **changes))
+
+    async def sign_in(self) -> None:
+        """Enter a token, as *Sign in* does."""
+        for server in self.servers.values():
+            server.tokens.append("new")
+        await self.fleet.open(replace(self.cluster.config, credentials=Credentials(token="new", is_typed=True)))
+
+    async def change_password(self) -> None:
+        """Change the password at both ends."""
+        for server in self.servers.values():
+            server.login["password"] = "new"
+        await self.edit(credentials=Credentials(USERNAME, "new", is_typed=True))
+
+    async def recover(self) -> None:
+        """Start all nodes, and wait long enough for any alert to end."""
+        for server in self.servers.values():
+            server.is_running = True
+        await self.advance(70)
+
+    @property
+    def notifications(self) -> list[tuple[str, str]]:
+        """The status and severity of each notification. All must belong to one alert."""
+        assert len({alert["id"] for alert in self.alerts}) == 1
+        return [(alert["status"], alert["severity"]) for alert in self.alerts]
+
+    @property
+    def incidents(self) -> list[object]:
+        """The faults and the number of outages of each incident."""
+        bodies = (event.body for monitor in self.monitors for event in monitor.log.events(monitor.log.first))
+        incidents = {body.key: body for body in bodies if isinstance(body, Incident)}.values()
+        return [
+            (sorted((fault.node, fault.cause, fault.is_end_seen) for fault in incident.faults), len(incident.outages))
+            for incident in incidents
+        ]
+
+
+Action = Callable[[Site], Awaitable[None]]
+
+
+def during_fault(fault: tuple[str, ...], action: Action) -> Site:
+    async def play() -> Site:
+        site = Site()
+        async with AsyncExitStack() as stack:
+            await site.start(stack)
+            for node in fault:
+                await site.servers[node].stop()
+            await site.advance(30)
+            await action(site)
+        return site
+
+    with asyncio.Runner(loop_factory=VirtualTimeLoop) as runner:
+        return runner.run(play())
+
+
+EDITS: dict[str, Action] = {
+    "none": lambda site: site.advance(0),
+    "name": lambda site: site.edit(name="orders"),
+    "password": Site.change_password,
+    "sign in": Site.sign_in,
+    "tls": lambda site: site.edit(tls=Tls(skips_verify=True)),
+    "added address": lambda site: site.edit(
+        addresses=site.addresses(*NODES) + site.addresses("node1", host="localhost")
+    ),
+    "live address": lambda site: site.edit(
+        addresses=site.addresses("node1", host="localhost") + site.addresses(*NODES[1:])
+    ),
+    "dead address": lambda site: site.edit(
+        addresses=site.addresses(*NODES[:2]) + site.addresses("node3", host="localhost")
+    ),
+    "all addresses": lambda site: site.edit(addresses=site.addresses(*NODES, host="localhost")),
+}
+
+
+@cache
+def run_with_edit(fault: tuple[str, ...], edit: str) -> Site:
+    async def action(site: Site) -> None:
+        await EDITS[edit](site)
+        await site.advance(50)
+        assert {status for status, _severity in site.notifications} == {"active"}
+        await site.recover()
+
+    return during_fault(fault, action)
+
+
+def test_webhook_gets_alert_and_resolution() -> None:
+    site = run_with_edit(NODE_FAILURE, "password")
+
+    assert site.notifications == [("active", "warning"), ("resolved", "warning")]
+    assert site.incidents == [([("node3", "silent", True)], 0)]
+
+
+@pytest.mark.slow
+@FAULTS
+@pytest.mark.parametrize("edit", [edit for edit in EDITS if edit != "none"])
+def test_edit_matches_control(fault: tuple[str, ...], edit: str) -> None:
+    control = run_with_edit(fault, "none")
+
+    edited = run_with_edit(fault, edit)
+
+    assert edited.notifications == control.notifications
+    if edit != "all addresses":
+        assert edited.incidents == control.incidents
+
+
+@pytest.mark.slow
+@FAULTS
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"], ids=["same run", "new run"])
+def test_removed_evidence_keeps_alert_open(fault: tuple[str, ...], host: str) -> None:
+    async def action(site: Site) -> None:
+        sent_count = len(site.alerts)
+        await site.edit(addresses=site.addresses(*(node for node in NODES if node not in fault), host=host))
+        await site.advance(30)
+        await site.recover()
+
+        (update,) = site.alerts[sent_count:]
+        assert update["status"] == "active"
+        assert f"{site.addresses('node3')[0].name} with Edit connection" in update["text"]
+        assert all(gap.until_ns for gap in site.monitors[-1].state.gaps)
+
+        await site.edit(addresses=site.addresses(*NODES, host=host))
+        await site.advance(50)
+
+    site = during_fault(fault, action)
+
+    assert site.notifications[-1][0] == "resolved"
+    assert "Its end was not observed" in site.alerts[-1]["text"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"], ids=["same run", "new run"])
+def test_node_removal_resolves_alert(host: str) -> None:
+    async def action(site: Site) -> None:
+        await site.edit(addresses=site.addresses("node1", "node2", host=host))
+        await site.advance(10)
+        for node in ("node1", "node2"):
+            site.servers[node].status["peers"].remove("node3")
+        await site.advance(90)
+
+    site = during_fault(NODE_FAILURE, action)
+
+    assert site.notifications[-1] == ("resolved", "warning")
+    assert "was removed" in site.alerts[-1]["text"]
+
+
+@pytest.mark.slow
+def test_other_cluster_does_not_resolve_alert() -> None:
+    async def action(site: Site) -> None:
+        site.servers["node1"].status |= {"node_id": "other", "leader": "other", "peers": []}
+        await site.edit(addresses=site.addresses("node1", host="localhost"))
+        await site.advance(60)
+
+    site = during_fault(NODE_FAILURE, action)
+
+    assert site.notifications == [("active", "warning"), ("active", "warning")]
+
+
+@pytest.mark.slow
+def test_second_incident_keeps_its_alert(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The first incident is too old to absorb the second one, and ends before the edit."""
+    monkeypatch.setattr("helios_desktop.core.cluster.incidents.grouping.STANDING_NS", 10 * NS)
+
+    async def action(site: Site) -> None:
+        site.servers["node3"].is_running = True
+        await site.advance(8)
+        await site.servers["node2"].stop()
+        await site.advance(60)
+        site.alerts = [alert for alert in site.alerts if "health+" in alert["id"]]
+
+        await EDITS["all addresses"](site)
+        await site.advance(50)
+        await site.recover()
+
+    assert during_fault(NODE_FAILURE, action).notifications == [("active", "warning"), ("resolved", "warning")]
+
+
+@pytest.mark.slow
+def test_removed_typo_ends_connection_alert() -> None:
+    async def action(site: Site) -> None:
+        await site.edit(addresses=(*site.addresses(*NODES), parse_address("127.0.0.1:1")))
+        await site.advance(30)
+        await site.edit(addresses=site.addresses(*NODES))
+        await site.advance(10)
+
+    site = during_fault((), action)
+
+    assert site.alerts[-1]["text"].startswith("Resolved: prod: The address 127.0.0.1:1 was removed")
+    assert [len(server.tokens) for server in site.servers.values()] == [1, 1, 1]
+
+
+@pytest.mark.slow
+def test_removed_member_address_keeps_connection_alert() -> None:
+    async def action(site: Site) -> None:
+        site.servers["node3"].tokens.clear()
+        site.servers["node3"].login = {}
+        await site.servers["node3"].stop()
+        await site.recover()
+        await site.edit(addresses=site.addresses("node1", "node2"))
+        await site.advance(30)
+
+    site = during_fault((), action)
+
+    assert site.notifications == [("active", "warning"), ("active", "warning")]
+    assert "no longer monitors node3" in site.alerts[-1]["text"]
+
+
+@pytest.mark.slow
+def test_refused_password_is_retried_only_if_typed_again() -> None:
+    async def action(site: Site) -> None:
+        login = Credentials(USERNAME, "new")
+        await site.edit(credentials=login)
+        await site.advance(10)
+        for server in site.servers.values():
+            server.login["password"] = "new"
+
+        await site.edit(credentials=login)
+        await site.advance(10)
+        assert not site.servers["node1"].sockets
+
+        await site.edit(credentials=replace(login, is_typed=True))
+        await site.advance(10)
+        assert all(server.sockets for server in site.servers.values())
+
+    assert len(during_fault((), action).monitors) == 1
+
+
+@pytest.mark.slow
+def test_edit_keeps_disconnect() -> None:
+    async def action(site: Site) -> None:
+        (monitor,) = site.monitors
+        monitor.disconnect()
+        await site.edit(addresses=site.addresses("node1", "node2"))
+        await site.change_password()
+        await site.advance(10)
+        assert not site.servers["node1"].sockets
+        assert monitor.state.is_disconnected
+
+        await site.sign_in()
+        await site.advance(5)
+        assert site.servers["node1"].sockets
+
+    during_fault((), action)
