@@ -19,8 +19,10 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
 from helios_desktop.core.sources.net.address import (
     MAX_PORT,
+    WILDCARD_HOSTS,
     Address,
     AddressError,
+    is_unambiguous_host,
     short_name,
 )
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -186,6 +188,7 @@ def guess_gateway(address: Address, node: str, other: NodeState) -> str:
     """Return the likely address of a node's gateway; "" if nothing suggests one.
 
     A gateway is on the host of its node. On one machine, the ports count up like the names of the nodes.
+    Node IDs and peer addresses are untrusted, so a host derived from them is validated.
 
     Args:
         address: The address of a known gateway.
@@ -193,14 +196,22 @@ def guess_gateway(address: Address, node: str, other: NodeState) -> str:
         other: The node whose gateway is wanted.
     """
     if node in address.host and not node.isdigit():  # a bare number is in many addresses by chance
-        return str(replace(address, host=address.host.replace(node, other.id)))
+        return _with_untrusted_host(address, address.host.replace(node, other.id))
 
     host = other.address.rpartition(":")[0].strip("[]")
-    if host and host != address.host and not replace(address, host=host).is_loopback:
-        return str(replace(address, host=host))
+    if host not in {"", address.host, *WILDCARD_HOSTS} and not replace(address, host=host).is_loopback:
+        return _with_untrusted_host(address, host)
 
     step = _number(other.id) - _number(node)
-    return str(replace(address, port=address.port + step)) if step else ""
+    port = address.port + step
+    return str(replace(address, port=port)) if step and 0 < port <= MAX_PORT else ""
+
+
+def _with_untrusted_host(address: Address, host: str) -> str:
+    """Format `address` with another host. Return "" if the host could mislead the user."""
+    if not is_unambiguous_host(host):
+        return ""
+    return str(replace(address, host=host.lower()))  # an uppercase I can pass for a lowercase L
 
 
 def _number(name: str) -> int:

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import Qt, QTimer, QUrl, Signal
-from PySide6.QtGui import QDesktopServices
-from PySide6.QtWidgets import QFrame, QLabel, QLineEdit, QSizePolicy
+from PySide6.QtGui import QDesktopServices, QResizeEvent
+from PySide6.QtWidgets import QBoxLayout, QFrame, QLabel, QSizePolicy
 
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
@@ -19,6 +19,7 @@ from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.targets import missing_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
@@ -27,6 +28,7 @@ from helios_desktop.qt.widgets.announcements import announce
 from helios_desktop.qt.widgets.boxes import hbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
+from helios_desktop.qt.window.gateway_field import GatewayField
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
@@ -38,6 +40,8 @@ from helios_desktop.qt.wording.connection_text import (
 
 _CONFIRMATION_MS: Final = 8_000
 """A confirmation is shown for this long. It does not stay, because it hides rows, and perhaps a problem."""
+_MIN_SINGLE_ROW_PX: Final = 1_000
+"""Minimum width at which the address field fits beside the message."""
 
 
 class Banner(QFrame):
@@ -64,6 +68,7 @@ class Banner(QFrame):
         self._set_aside: Path | None = None
         self._offered_gateway = ""
         self._dismissed_gateways: set[str] = set()
+        self._known_gateways: tuple[Address, ...] = ()
         self._guesses: dict[str, str] = {}
         self._dismissed_guesses: set[tuple[str, str]] = set()
         self._dismissed_doubts: list[Event] = []
@@ -76,7 +81,7 @@ class Banner(QFrame):
         self.sign_in = ToolButton("Sign in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
         self.go_to = ToolButton("Show", kind="filled")
-        self.addresses = QLineEdit()
+        self.addresses = GatewayField()
         self.add = ToolButton("Add", kind="filled")
         self.drop = ToolButton("Drop its address", kind="filled")
         self.save_as_new = ToolButton("Save as a new cluster…", kind="filled")
@@ -285,10 +290,16 @@ class Banner(QFrame):
         if not guesses or (can_dismiss and self._dismissed_guesses.issuperset(guesses.items())):
             return False
 
-        if guesses != self._guesses:  # otherwise the field keeps what the user has typed
-            self._guesses = guesses
-            self.addresses.setText(", ".join(filter(None, guesses.values())))
-            self.addresses.setCursorPosition(0)
+        # The input is obsolete once it has been added, and must not carry over to another cluster.
+        if monitor.config.addresses != self._known_gateways:
+            self._known_gateways = monitor.config.addresses
+            self.addresses.reset()
+
+        # A server must not be able to swap an address just before the user clicks Add.
+        is_click_imminent = self.add.isVisible() and self.underMouse()
+        if not (is_click_imminent and self.addresses.text()):
+            self.addresses.suggest(filter(None, guesses.values()))
+        self._guesses = guesses
 
         noun = "gateways" if len(guesses) > 1 else "gateway"
         step = self._view.names.shorten(f"Add the {noun} of {names_text(list(guesses))}:")
@@ -324,7 +335,19 @@ class Banner(QFrame):
         self.addresses.setVisible(self.add in buttons)
         is_offer = any(button in buttons for button in (self.add, self.drop, self.go_to, self.save_as_new))
         self.copy.setHidden(is_offer or level is Health.HEALTHY)
+        self._update_layout()
         self.show()
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Move the address field below the message in a narrow window."""
+        super().resizeEvent(event)
+        self._update_layout()
+
+    def _update_layout(self) -> None:
+        has_field = not self.addresses.isHidden()
+        is_stacked = has_field and self.width() < _MIN_SINGLE_ROW_PX
+        self._layout.setDirection(QBoxLayout.Direction.TopToBottom if is_stacked else QBoxLayout.Direction.LeftToRight)
+        self._layout.setStretchFactor(self._controls, 2 if has_field else 0)
 
     def _dismiss(self) -> None:
         if self._confirmation is not None:
@@ -349,8 +372,6 @@ class Banner(QFrame):
         self.label.setWordWrap(True)
         self.label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
         self.label.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
-        self.addresses.setAccessibleName("Addresses of the other gateways")
-        self.addresses.setMinimumWidth(self.fontMetrics().horizontalAdvance("http://localhost:8001, " * 2))
 
         self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
         for signal in (self.addresses.returnPressed, self.add.clicked):
@@ -361,10 +382,10 @@ class Banner(QFrame):
         self._confirmation_timer.timeout.connect(self._expire_confirmation)
         self.dismiss.clicked.connect(self._dismiss)
 
-        parts = self._symbol, self.label, self.countdown, self.addresses, *self._buttons
-        row = hbox(*parts, gap=PADDING, margins=(MARGIN, 5, MARGIN, 4), grows=self.label)
-        row.setStretchFactor(self.addresses, 1)
-        self.setLayout(row)
+        message = hbox(self._symbol, self.label, self.countdown, gap=PADDING, grows=self.label)
+        self._controls = hbox(self.addresses, *self._buttons, gap=PADDING, grows=self.addresses)
+        self._layout = hbox(message, self._controls, gap=PADDING, margins=(MARGIN, 5, MARGIN, 4), grows=message)
+        self.setLayout(self._layout)
         self.hide()
 
 

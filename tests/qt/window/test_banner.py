@@ -27,6 +27,7 @@ from tests.tools.pictures import follower
 def banner_of(qtbot: QtBot, fake: FakeCluster) -> Banner:
     banner = Banner(view_of(fake))
     qtbot.addWidget(banner)
+    banner.resize(1280, 40)
     banner.refresh()
     return banner
 
@@ -152,6 +153,9 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, fake: FakeCluster) -> No
         ("https://node-1.example.com", "10.0.0.2:7000", "https://node-2.example.com:443"),
         ("http://10.0.0.1:8080", "10.0.0.2:7000", "http://10.0.0.2:8080"),
         ("http://[fd00::1]:8080", "[fd00::2]:7000", "http://[fd00::2]:8080"),
+        ("http://gw:8080", "raft_2.exampIe.com.:7000", "http://raft_2.exampie.com.:8080"),
+        ("http://localhost:8081", "0.0.0.0:7002", "http://localhost:8082"),
+        ("http://localhost:65535", "127.0.0.1:7002", ""),
         ("http://localhost:8081", "127.0.0.1:7002", "http://localhost:8082"),
     ],
 )
@@ -164,7 +168,6 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
     assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
     assert offered(banner) == ["Add", "Edit connection…", "Dismiss"]
-    assert banner.addresses.cursorPosition() == 0, "a long list is shown from its beginning"
     with qtbot.waitSignal(banner.gateways_changed) as added:
         click(banner.add)
     assert added.args == [banner.addresses.text(), ""]

@@ -17,6 +17,9 @@ OTHER_PORTS: Final[set[int]] = set()
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")
+_DNS_LABEL: Final = re.compile(r"\w([\w-]{0,61}\w)?", re.ASCII)
+_NUMERIC_LABEL: Final = re.compile(r"\d+|0x[0-9a-f]*", re.IGNORECASE)
+_MAX_HOST_LENGTH: Final = 253
 _SSH_ADDRESS: Final = re.compile(
     r"(?:(?P<user>[\w.@-]*)@)?(?P<host>\w[\w.-]*|\[[\w:.-]+\])(?::(?P<port>\d{1,5}))?(?P<path>/[\w.:\[\]-]+)?/*",
     re.ASCII,
@@ -156,6 +159,17 @@ def is_ip(host: str) -> bool:
     except ValueError:
         return False
     return True
+
+
+def is_unambiguous_host(host: str) -> bool:
+    """Return whether untrusted text is exactly one ASCII host name, or one IP address in standard notation."""
+    if is_ip(host):
+        return "%" not in host  # an IPv6 zone may contain arbitrary text
+
+    labels = host.removesuffix(".").split(".")
+    if _NUMERIC_LABEL.fullmatch(labels[-1]):  # resolvers read 010.0.0.1 as 8.0.0.1
+        return False
+    return len(host) <= _MAX_HOST_LENGTH and all(_DNS_LABEL.fullmatch(label) for label in labels)
 
 
 def _is_host(host: str) -> bool:
