@@ -1,5 +1,6 @@
 """What differs between systems: the clock, commands, files, and the texts of errors."""
 
+import errno
 import os
 import re
 import shlex
@@ -38,6 +39,32 @@ def split_command(command: str) -> list[str]:
     words.commenters = ""
     words.escape = "" if IS_WINDOWS else "\\"
     return list(words)
+
+
+def find_windows_program(program: str) -> Path:
+    """Locate a program without searching the working directory, as `CreateProcess` and `shutil.which` would.
+
+    Args:
+        program: An absolute path, or a file name to look up in `PATH`. The `.exe` suffix is optional.
+
+    Raises:
+        FileNotFoundError: The program does not exist, or was given as a relative path.
+    """
+    path = Path(program)
+    if path.is_absolute():
+        locations = [path]
+    elif path.name == program:
+        locations = [Path(folder.strip('"'), program) for folder in os.get_exec_path()]
+    else:
+        raise FileNotFoundError(errno.ENOENT, "Relative paths are not allowed")
+
+    suffixes = ("", ".exe") if path.suffix else (".exe",)
+    for location in filter(Path.is_absolute, locations):
+        for suffix in suffixes:
+            candidate = Path(f"{location}{suffix}")
+            if os.path.isfile(candidate):  # noqa: PTH113 - Path.is_file raises if a PATH folder is inaccessible
+                return candidate
+    raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT))
 
 
 def join_command(words: Iterable[str]) -> str:

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 from itertools import pairwise
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -24,6 +25,30 @@ def test_backslash_in_a_command_is_kept_on_windows(
 ) -> None:
     monkeypatch.setattr(portable, "IS_WINDOWS", is_windows)
     assert portable.split_command(command) == words
+
+
+@pytest.fixture
+def tools(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return a folder in PATH. The working directory contains planted programs."""
+    for name in ("tools/page", "tools/page.exe", "cwd/page.exe", "cwd/planted.exe", "cwd/bin/planted.exe"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).touch()
+    monkeypatch.chdir(tmp_path / "cwd")
+    monkeypatch.setenv("PATH", os.pathsep.join(["", ".", "bin", f'"{tmp_path / "tools"}"']))
+    return tmp_path / "tools"
+
+
+@pytest.mark.parametrize("name", ["page", "page.exe"])
+def test_windows_lookup_finds_program(tools: Path, name: str) -> None:
+    assert portable.find_windows_program(name) == tools / "page.exe"
+    assert portable.find_windows_program(str(tools / name)) == tools / "page.exe"
+
+
+@pytest.mark.usefixtures("tools")
+@pytest.mark.parametrize("program", ["planted", "planted.exe", "./page.exe", "bin/planted", "C:planted", ""])
+def test_windows_lookup_ignores_cwd(program: str) -> None:
+    with pytest.raises(FileNotFoundError):
+        portable.find_windows_program(program)
 
 
 def test_hostile_word_stays_one_text_in_powershell(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -29,7 +29,7 @@ from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
 from helios_protocol.timestamps import NS, EpochNs, format_timestamp
-from helios_system.portable import NO_CONSOLE_WINDOW, split_command, system_reason
+from helios_system.portable import IS_WINDOWS, NO_CONSOLE_WINDOW, find_windows_program, split_command, system_reason
 from helios_system.root import UntrustedError, check_trusted
 from helios_system.sockets import client_socket
 from helios_system.tasks import error_name
@@ -361,13 +361,21 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
         raise DeliveryError("The command does not begin with a program.", advice)
 
     environment = {f"HELIOS_{key.upper()}": "" if value is None else str(value) for key, value in record.items()}
+    working_directory = None
     try:
-        if program_path := shutil.which(program):
+        if IS_WINDOWS:
+            # Double-clicking a recording starts the app in that folder, which may contain someone else's programs.
+            # The command must not inherit it either, since `cmd /c page` or `python page.py` would search it.
+            executable = find_windows_program(program)
+            arguments[0] = str(executable)
+            working_directory = executable.parent
+        elif program_path := shutil.which(program):
             check_trusted(Path(program_path))
         transport, process = await asyncio.get_running_loop().subprocess_exec(
             _CommandProtocol,
             *arguments,
             stderr=STDOUT,
+            cwd=working_directory,
             env={**os.environ, **environment},
             creationflags=NO_CONSOLE_WINDOW,
         )

@@ -6,6 +6,7 @@ import logging
 import re
 import sys
 import tempfile
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -29,7 +30,7 @@ from tests.core.alerts.receivers import KEY, Chat, python
 from tests.core.alerts.receivers import chat as chat  # noqa: PLC0414 - a fixture
 from tests.core.alerts.receivers import environment as environment  # noqa: PLC0414 - a fixture
 from tests.support.programs import import_uvloop
-from tests.support.systems import NO_SUCH_FILE, posix_files
+from tests.support.systems import NO_SUCH_FILE, posix_files, posix_shell
 
 SINCE_NS = parse_timestamp("2026-12-23T21:20:00Z") or 0
 LOST = Notification("prod-eu", "PROD", "7", Severity.CRITICAL, "No leader.", SINCE_NS)
@@ -143,6 +144,22 @@ async def test_command_gets_environment_variables_and_its_output_is_logged_short
     assert len(line) < 500
 
 
+@posix_shell
+async def test_windows_command_ignores_cwd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    for folder in ("tools", "untrusted"):
+        program = tmp_path / folder / "page.exe"
+        program.parent.mkdir()
+        program.write_text(f"#!/bin/sh\necho {folder} >output", encoding="utf-8")
+        program.chmod(0o700)
+    monkeypatch.setattr(channels, "IS_WINDOWS", True)
+    monkeypatch.setenv("PATH", f".:{tmp_path / 'tools'}")
+    monkeypatch.chdir(tmp_path / "untrusted")
+
+    await deliver(AlertChannel.COMMAND, AlertSettings(command="page.exe"), LOST)
+
+    assert (tmp_path / "tools/output").read_text(encoding="utf-8") == "tools\n"
+
+
 async def test_command_that_hangs_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(channels, "COMMAND_TIMEOUT_S", 0.0)
     result = await result_of_test(AlertSettings(command=python("import threading; threading.Event().wait()")))
@@ -155,7 +172,7 @@ async def test_command_that_hangs_is_stopped(monkeypatch: pytest.MonkeyPatch) ->
     [
         ("no-such-program", NO_SUCH_FILE),
         ("page 'raft", "quote"),
-        ("page \0", "invalid characters"),
+        pytest.param(python("\0"), "invalid characters", id="null"),
         pytest.param("/", "denied", marks=posix_files),
     ],
 )
