@@ -12,6 +12,7 @@ SetCompressorDictSize 32 ; three programs hold the same 18 MB
 !include MUI2.nsh
 
 !define NAME "Helios Desktop"
+!define DEFAULT_FOLDER "$LOCALAPPDATA\Programs\${NAME}"
 !define BIN "$INSTDIR\bin" ; it is added to PATH, so the uninstaller is outside
 !define WINDOW "${BIN}\helios-window.exe"
 !define CLASSES "Software\Classes"
@@ -20,7 +21,7 @@ SetCompressorDictSize 32 ; three programs hold the same 18 MB
 Name "${NAME}"
 BrandingText "${NAME} ${VERSION}"
 OutFile "${OUT}"
-InstallDir "$LOCALAPPDATA\Programs\${NAME}" ; not $LOCALAPPDATA\helios-desktop, which has the history and the settings
+InstallDir "${DEFAULT_FOLDER}" ; not $LOCALAPPDATA\helios-desktop, which has the history and the settings
 InstallDirRegKey HKCU "${APP_ENTRY}" InstallLocation
 
 VIProductVersion "${VERSION}.0"
@@ -59,7 +60,7 @@ VIAddVersionKey LegalCopyright "MIT licence"
     ${EndWhile}
 !macroend
 
-; With /D=, the user can have chosen a folder that has other files.
+; Delete by name, since the installation folder may also contain the user's files.
 !macro RemovePrograms
     RMDir /r "${BIN}\_internal"
     Delete "${BIN}\helios-desktop.exe"
@@ -84,6 +85,29 @@ VIAddVersionKey LegalCopyright "MIT licence"
     WriteRegStr HKCU "${CLASSES}\${CLASS}\DefaultIcon" "" "${WINDOW},0"
     WriteRegStr HKCU "${CLASSES}\${CLASS}\shell\open\command" "" '"${WINDOW}" -- "%1"'
 !macroend
+
+; /D= can name any folder. Installing among unrelated files would overwrite some, and add their "bin" to PATH.
+Function .onInit
+    ${If} $INSTDIR == "${DEFAULT_FOLDER}" ; may contain leftovers of an interrupted installation
+        Return
+    ${EndIf}
+    ${If} ${FileExists} "${WINDOW}"
+    ${AndIf} ${FileExists} "$INSTDIR\uninstall.exe"
+        Return
+    ${EndIf}
+
+    FindFirst $0 $1 "$INSTDIR\*"
+    ${While} $1 != ""
+        ${If} $1 != "."
+        ${AndIf} $1 != ".."
+            MessageBox MB_ICONSTOP "Cannot install in $INSTDIR: the folder is not empty, and is not a ${NAME} installation.$\n$\n\
+                Use /D= to choose a new or empty folder." /SD IDOK
+            Abort
+        ${EndIf}
+        FindNext $0 $1
+    ${EndWhile}
+    FindClose $0
+FunctionEnd
 
 Section Files
     !insertmacro WaitUntilClosed

@@ -134,6 +134,20 @@ try_commands() {
     grep -q HELIOS_TEXT= "$drive/alert.txt" || fail "the alert command did not run"
 }
 
+try_planted_command() {
+    local command output
+    step "The alert command ignores programs in the working directory"
+    mkdir "$drive/untrusted"
+    printf '%s\r\n' 'echo >C:\planted.txt' >"$drive/untrusted/page.bat"
+    for command in page.bat '.\page.bat' 'cmd /c page.bat'; do
+        printf '%s\n' '[alerts]' "command = '$command'" >"$user_files/settings.toml"
+        output=$(cd "$drive/untrusted"; output_of helios-desktop doctor --send-test-alert || true)
+        [ ! -e "$drive/planted.txt" ] || fail "$command ran from the working directory"
+        [[ $output == *'Cannot run '* || $output == *'cmd failed '* ]] || fail "doctor did not report that $command failed"
+    done
+    rm "$user_files/settings.toml"
+}
+
 try_recording() {
     step "A double click on a recording"
     # Wine 8 ignores the associations of a single user.
@@ -191,13 +205,32 @@ try_uninstalling() {
     diff --recursive "$work/user-files" "$user_files" || fail "the history or the settings were changed"
 }
 
+try_custom_folder() {
+    local folder
+    step "/D= refuses a folder with unrelated files"
+    mkdir -p "$drive/other/bin/_internal"
+    touch "$drive"/other/{LICENSE.txt,uninstall.exe,bin/_internal/data}
+    cp -a "$drive/other" "$work/other"
+    if run "$installer" /S '/D=C:\other'; then fail "the installer accepted another program's folder"; fi
+    diff --recursive "$work/other" "$drive/other" || fail "the installer changed another program's folder"
+
+    step "/D= accepts a new folder, an empty folder and a previous installation"
+    mkdir "$drive/empty"
+    for folder in new empty new; do
+        run "$installer" /S "/D=C:\\$folder"
+        [ "$(registry_value "$app_entry" InstallLocation)" = "REG_SZ C:\\$folder" ] || fail "nothing was installed in $folder"
+    done
+}
+
 openbox >>"$log" 2>&1 & # it ends with the virtual screen
 try_installing
 check_files
 try_start_menu
 try_commands
+try_planted_command
 try_recording
 try_gateway
 try_long_path
 try_uninstalling
+try_custom_folder
 echo "Passed. Screenshots are in build/windows/test"
