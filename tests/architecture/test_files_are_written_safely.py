@@ -17,7 +17,7 @@ OPENERS: Final = frozenset({"open", "fdopen", "FileIO", "ZipFile", "TarFile", "G
 WRITING_MODE: Final = re.compile(
     r"""^['"]([bt]?[wax]|r[bt]?\+)[bt+]*([:|]\w*)?['"]$|O_WRONLY|O_RDWR|WriteOnly|ReadWrite"""
 )
-OWN_SAVES: Final = re.compile(r"(\A|\.)saved_clusters\Z|\._saved_clusters\Z")
+OWN_SAVES: Final = re.compile(r"(\A|\.)saved_clusters\Z|\._(saved_clusters|store)\Z")
 ALLOWED: Final = {
     "helios_desktop/core/system/atomic_file.py: __enter__": "the safe way itself",
     "helios_desktop/core/alerts/notifier.py: _write": "on a full disk, into the room that the file has reserved",

@@ -91,8 +91,7 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     show(window.view, live.monitor)
     window.show()
     graphs = window.panels.charts.parentWidget()
-    splitter = window.panels.timeline.parentWidget()
-    timeline = splitter and splitter.parentWidget()
+    timeline = window.panels.timeline.parentWidget()
     assert graphs is not None
     assert timeline is not None
     window.resize(2_560, 1_000)
