@@ -135,13 +135,13 @@ class Connections:
         """Make room within the gateway-wide limits, or return a rejection response."""
         limits = self.limits
         while len(self) >= limits.connections or self._slots.evictable_total >= limits.unauthenticated_connections:
-            candidate = self._slots.eviction_candidate()
-            if candidate is None:
+            if not self._slots.evictable_total:
                 self._rejections.count_rejection(
                     "connections", address, f"all {limits.connections} connections are in use; others are rejected"
                 )
                 return _retry_later(503, f"All {limits.connections} connections are in use", RETRY_WHEN_FULL_S)
-            if self._has_grace(candidate):
+            candidate = self._slots.eviction_candidate(self._has_grace)
+            if candidate is None:
                 await asyncio.sleep(_ROOM_POLL_S)  # later clients queue up in the listen backlog
             else:
                 self._evict(candidate)

@@ -14,11 +14,13 @@ class Slot:
         peer: The `rate_key` of the TCP peer.
         address: The client's `rate_key`. Behind a proxy, it equals `peer` until a request names the client.
         since_s: The monotonic time at which the connection was accepted or last lost its protection.
+        is_busy: Whether a request is in progress.
     """
 
     peer: str
     address: str
     since_s: float
+    is_busy: bool = False
 
 
 class SlotTable:
@@ -58,12 +60,17 @@ class SlotTable:
         """Return the oldest evictable slot of a client address, if any."""
         return min(self._evictable_by_address.get(address, ()), key=attrgetter("since_s"), default=None)
 
-    def eviction_candidate(self) -> Slot | None:
-        """Return the oldest evictable slot of the addresses that have the most, or None if all are protected."""
+    def eviction_candidate(self, has_grace: Callable[[Slot], bool]) -> Slot | None:
+        """Return the oldest evictable slot of the addresses that have the most, preferably an idle slot.
+
+        If `has_grace` exempts all their slots, return any address's oldest idle slot without grace, or else None.
+        """
         groups = self._evictable_by_address.values()
         max_count = max(map(len, groups), default=0)
-        candidates = (slot for group in groups if len(group) == max_count for slot in group)
-        return min(candidates, key=attrgetter("since_s"), default=None)
+        candidates = [slot for group in groups if len(group) == max_count for slot in group if not has_grace(slot)]
+        if not candidates:
+            candidates = [slot for group in groups for slot in group if not (slot.is_busy or has_grace(slot))]
+        return min(candidates, key=attrgetter("is_busy", "since_s"), default=None)
 
     def acquire(self, peer: str) -> Slot:
         """Add an evictable slot for a new connection."""
