@@ -88,7 +88,10 @@ VIAddVersionKey LegalCopyright "MIT licence"
 
 ; /D= can name any folder. Installing among unrelated files would overwrite some, and add their "bin" to PATH.
 Function .onInit
-    ${If} $INSTDIR == "${DEFAULT_FOLDER}" ; may contain leftovers of an interrupted installation
+    ; These folders may contain leftovers of an interrupted installation.
+    ReadRegStr $0 HKCU "${APP_ENTRY}" InstallLocation
+    ${If} $INSTDIR == "${DEFAULT_FOLDER}"
+    ${OrIf} $INSTDIR == $0
         Return
     ${EndIf}
     ${If} ${FileExists} "${WINDOW}"
