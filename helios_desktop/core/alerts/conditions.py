@@ -182,8 +182,10 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
         incident = event.body
         if isinstance(incident, Incident) and incident.until_ns is not None:
             text = f"{incident.sentence} {WITHDRAWAL}" if incident.withdrawn_outages else incident.sentence
-            last_fault = max(incident.faults, key=lambda fault: fault.until_ns or 0)
-            yield ("incident", incident.subject), EndedCondition(text, incident.until_ns, last_fault.is_end_seen)
+            last_faults = {fault.node: fault for fault in incident.faults}.values()
+            is_end_seen = all(fault.is_end_seen for fault in last_faults)
+            until_ns = incident.until_ns if is_end_seen else incident.active_ns
+            yield ("incident", incident.subject), EndedCondition(text, until_ns, is_end_seen)
 
 
 def is_reporting(observer: ObserverState) -> bool:

@@ -187,7 +187,7 @@ def _confirm_end(
         tracked.healthy_checks.clear()
         return None
     if isinstance(found, EndedCondition):
-        return found
+        return found if found.is_end_seen else replace(found, until_ns=state.now_ns)
 
     trouble_names = {trouble.name for trouble in alert.troubles}
     if found is not None or not seems_over(alert.key, (), state, trouble_names):

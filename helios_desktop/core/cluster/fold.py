@@ -286,10 +286,13 @@ def _remove_observer(state: ClusterState, change: ConnectionChange, observation:
     if ended_gap is not None:
         events.append(gap_event(ended_gap, _node_of(state, observer), observation))
 
-    observers = {name: other for name, other in state.observers.items() if name != observer.name}
+    # The view is updated first, so that a period without data begins at this observer's last status.
+    observers = {**state.observers, observer.name: _enter_phase(observer, change, observation)}
     state = replace(state, observers=observers, gaps=gaps, outdated=Outdated.VERDICT)
     state, view_events = view.update_view(state, observation)
-    return state, (*events, *view_events)
+
+    observers = {name: other for name, other in state.observers.items() if name != observer.name}
+    return replace(state, observers=observers, outdated=Outdated.VERDICT), (*events, *view_events)
 
 
 def _with_room_for(state: ClusterState, observer: str) -> ClusterState:

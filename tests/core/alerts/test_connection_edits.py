@@ -212,6 +212,8 @@ def test_edit_matches_control(fault: tuple[str, ...], edit: str) -> None:
     assert edited.notifications == control.notifications
     if edit != "all addresses":
         assert edited.incidents == control.incidents
+        (monitor,) = edited.monitors
+        assert all(span.until_ns and span.until_ns - span.since_ns < 10 * NS for span in monitor.state.blind_spans)
 
 
 @pytest.mark.slow
