@@ -10,6 +10,7 @@ import sys
 import tomllib
 from contextlib import closing
 from pathlib import Path
+from typing import Any
 
 import msgspec
 import pytest
@@ -118,6 +119,24 @@ def leaves(value: object, *path: object) -> set[tuple[object, ...]]:
     return {leaf for key, item in items for leaf in leaves(item, *path, key)}
 
 
+def normalize_observer(observer: dict[str, Any]) -> None:
+    """Flatten a stored observer, and drop the fields that were removed on purpose."""
+    for part in ("connection", "traffic", "freshness"):
+        observer.update(observer.pop(part, {}))
+    observer.pop("counter_samples", None)  # each message of a counter is now a sample
+    observer.pop("rate_hz", None)  # only the rate of each topic is still computed
+    (observer["memory"] or {}).pop("ping_ns", None)  # several pings can now be under way
+    for sample in observer.get("rate_samples", ()):
+        sample.pop("messages", None)
+    for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
+        observer["capabilities"].pop(removed, None)
+    # These fields went with log analysis and SSH access.
+    for removed in ("has_hindsight", "has_connection", "reports_replication", "layout"):
+        observer["capabilities"].pop(removed, None)
+    for removed in ("conditions", "lacks_ssh_session"):
+        observer["report"].pop(removed, None)
+
+
 def test_checkpoints_are_restored_in_full(release: Path) -> None:
     checkpoints = []
     for path in release.glob("*.helios"):
@@ -127,18 +146,11 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
     for stored in checkpoints:
         old, new = (json.loads(decompress(packed, MAX_STATE_BYTES)) for packed in (stored, store(restore(stored))))
         for observer in (*old["observers"].values(), *new["observers"].values()):
-            for part in ("connection", "traffic", "freshness"):
-                observer.update(observer.pop(part, {}))
-            observer.pop("counter_samples", None)  # each message of a counter is now a sample
-            observer.pop("rate_hz", None)  # only the rate of each topic is still computed
-            (observer["memory"] or {}).pop("ping_ns", None)  # several pings can now be under way
-            for sample in observer.get("rate_samples", ()):
-                sample.pop("messages", None)
-            for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
-                observer["capabilities"].pop(removed, None)
+            normalize_observer(observer)
         old.pop("recent_incidents", None)  # incidents are no longer reopened
         for finding in old["health"]["findings"]:
             finding.pop("phrases", None)  # titles are now made from faults
+            finding.pop("variant", None)  # only logs set it
         for before, outage in zip(old["outages"], restore(stored).outages, strict=True):
             if "is_proved" in before:  # two flags have become `certainty`
                 flags = before.pop("is_proved"), before.pop("is_probable", False)
@@ -169,7 +181,12 @@ def test_saved_clusters_are_read(release: Path) -> None:
     written = tomllib.loads((release / "profiles.toml").read_text("utf-8"))["profiles"]["orders"]
     (cluster,) = SavedClusters(release).list()
     read = json.loads(msgspec.json.encode(cluster))
+    jump_host = written.pop("jump_host", "")
     assert {key: read.get(key) for key in written} == written
+
+    # The obsolete key survives an edit, for a return to an earlier version.
+    SavedClusters(release).save(msgspec.structs.replace(cluster, name="Renamed"))
+    assert jump_host in (release / "profiles.toml").read_text("utf-8")
 
 
 def test_configuration_of_the_gateway_is_read(release: Path) -> None:

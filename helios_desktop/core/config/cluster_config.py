@@ -48,7 +48,8 @@ class ClusterConfig:
         colour: The label's colour as `#rrggbb`; "" for the default.
         topics: What to subscribe to.
         tls: The certificates and verification settings.
-        skips_verify_once: `tls.skips_verify` comes from the command line, so the next start must not restore it.
+        is_insecure_once: `tls.skips_verify` or `allows_plain_text` comes from the command line, so the next start must
+            not restore them.
         allows_plain_text: Whether secrets can be sent unencrypted to another machine.
         opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
         follows_members: Open one session per member with `?node=`, also for members that are added later. Only the
@@ -78,7 +79,7 @@ class ClusterConfig:
     colour: str = ""
     topics: frozenset[Topic] = ALL_TOPICS
     tls: Tls = field(default_factory=Tls)
-    skips_verify_once: bool = field(default=False, compare=False)
+    is_insecure_once: bool = field(default=False, compare=False)
     allows_plain_text: bool = False
     opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
     follows_members: bool = False

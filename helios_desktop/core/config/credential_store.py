@@ -32,8 +32,10 @@ _log = logging.getLogger(__name__)
 
 
 class _ScopeEntry(Struct):
+    """A stored scope. Hosts are grouped by their TLS settings, because Windows limits the size of an entry."""
+
     digests: frozenset[str]
-    destinations: frozenset[Destination]
+    groups: list[tuple[Destination, list[str]]]
 
 
 class CredentialStore:
@@ -83,11 +85,11 @@ class CredentialStore:
             credentials: Empty to delete the secrets. Without a scope, they are approved for all the cluster's hosts.
 
         Raises:
-            SavedClusterError: The legacy scope cannot be cleared. The keyring is unchanged.
+            SavedClusterError: The legacy scope cannot be updated. The keyring is unchanged.
         """
         if credentials.has_secret:
-            # If the scope entry cannot be written, the new secret must not pass for one from 0.8.0.
-            self._write_legacy_scope(cluster.id, frozenset(), overwrite=True)
+            # If the scope entry cannot be written, the legacy scope applies, so it must be safe for the new secret too.
+            self._write_legacy_scope(cluster.id, _approved_destinations(cluster, credentials), narrow=True)
             await self._save_scope(cluster, credentials)
 
         if credentials.password or (credentials.has_login and credentials.is_typed):
@@ -123,13 +125,15 @@ class CredentialStore:
             entry = msgspec.json.decode(text, type=_ScopeEntry)
         except DECODE_ERRORS:
             return frozenset()
-        return entry.destinations if _digests(credentials) <= entry.digests else frozenset()
+        if not _digests(credentials) <= entry.digests:
+            return frozenset()
+        return frozenset(replace(settings, host=host) for settings, hosts in entry.groups for host in hosts)
 
     async def _save_scope(self, cluster: SavedCluster, credentials: Credentials) -> None:
-        destinations = saved_destinations(cluster)
-        if credentials.scope is not None:
-            destinations = frozenset(filter(credentials.scope.is_approved, destinations))
-        entry = _ScopeEntry(_digests(credentials), destinations)
+        groups: dict[Destination, list[str]] = {}
+        for destination in sorted(_approved_destinations(cluster, credentials)):
+            groups.setdefault(replace(destination, host=""), []).append(destination.host)
+        entry = _ScopeEntry(_digests(credentials), list(groups.items()))
         await self._secrets.set(cluster.id, "scope", msgspec.json.encode(entry).decode())
 
     # Legacy scopes
@@ -146,8 +150,10 @@ class CredentialStore:
             return scopes[cluster.id]
 
         destinations = saved_destinations(cluster)
+        if not destinations:
+            return destinations  # an invalid address will be corrected
         try:
-            return self._write_legacy_scope(cluster.id, destinations, overwrite=False)
+            return self._write_legacy_scope(cluster.id, destinations, narrow=False)
         except SavedClusterError as error:
             _log.warning("%s", error)
             return destinations  # a read-only configuration must keep working after the upgrade
@@ -162,20 +168,27 @@ class CredentialStore:
             return None
 
     def _write_legacy_scope(
-        self, saved_id: str, destinations: frozenset[Destination], *, overwrite: bool
+        self, saved_id: str, destinations: frozenset[Destination], *, narrow: bool
     ) -> frozenset[Destination]:
-        """Write a legacy scope, and return the one in effect. An unreadable file is kept, so that it fails closed."""
+        """Pin a legacy scope unless there is one, or `narrow` it to `destinations`. Return the scope in effect."""
         with file_lock(self._legacy_path, self._write_error):
             scopes = self._read_legacy_scopes()
             if scopes is None:
-                return frozenset()
-            if overwrite or saved_id not in scopes:
-                scopes[saved_id] = destinations
-                write_atomically(self._legacy_path, msgspec.json.encode(scopes))
+                return frozenset()  # the unreadable file is kept, so that it continues to approve nothing
+            if narrow:
+                scopes[saved_id] = scopes.get(saved_id, frozenset()) & destinations
+            else:
+                scopes.setdefault(saved_id, destinations)
+            write_atomically(self._legacy_path, msgspec.json.encode(scopes))
             return scopes[saved_id]
 
     def _write_error(self, reason: str) -> SavedClusterError:
         return SavedClusterError(f"Cannot write {self._legacy_path}: {reason}. Check its permissions and the disk.")
+
+
+def _approved_destinations(cluster: SavedCluster, credentials: Credentials) -> frozenset[Destination]:
+    destinations = saved_destinations(cluster)
+    return destinations if credentials.scope is None else frozenset(filter(credentials.scope.is_approved, destinations))
 
 
 def _digests(credentials: Credentials) -> frozenset[str]:

@@ -178,7 +178,7 @@ async def resolve_cluster(
         login_path=saved.login_path,
         saved_id=saved.id,
         tls=tls,
-        skips_verify_once=source.insecure_skip_tls_verify,
+        is_insecure_once=source.insecure_skip_tls_verify or source.allows_plain_text,
         allows_plain_text=allows_plain_text,
         metrics_port=source.metrics_port or saved.metrics_port,
         is_unattended=is_unattended,

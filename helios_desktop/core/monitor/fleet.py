@@ -192,8 +192,8 @@ class Fleet:
         """Give new settings to the running monitor, or replace it if it cannot adopt them."""
         is_retry = self._allow_typed_password(config)
         continues = self._is_running(opened) and _try_to_continue(opened, config)
-        skips_verify_once = config.skips_verify_once or opened.config.skips_verify_once
-        opened.config = replace(config, former_addresses=opened.config.addresses, skips_verify_once=skips_verify_once)
+        is_insecure_once = config.is_insecure_once or opened.config.is_insecure_once
+        opened.config = replace(config, former_addresses=opened.config.addresses, is_insecure_once=is_insecure_once)
         if continues:
             if is_retry and opened.monitor is not None:
                 opened.monitor.reconnect_now()

@@ -311,18 +311,25 @@ class Monitor:
         """Adopt the name, the label and the saved ID of `config`. All connections stay."""
         self.config = dataclasses.replace(self.config.named_like(config), saved_id=config.saved_id)
 
+    @property
+    def can_reconfigure(self) -> bool:
+        """Whether this monitor is running, and connects directly to one Helios gateway per address."""
+        if self._group is None or self.is_relayed or _connects_to_members(self.config):
+            return False
+        return self._sessions.by_name.keys() == {address.name for address in self.config.addresses}
+
     def reconfigure(self, config: ClusterConfig) -> bool:
         """Apply new connection settings, and replace only the affected sessions. Open incidents continue.
 
         Returns:
-            False if nothing was changed, and a new monitor is needed. That is the case unless this monitor is running,
-            connects directly to one Helios gateway per address, and keeps at least one address.
+            False if nothing was changed, and a new monitor is needed: `can_reconfigure` is False, or `config` keeps
+            none of the addresses and so may be a different cluster.
         """
         old_names = {address.name for address in self.config.addresses}
         new_names = {address.name for address in config.addresses}
-        is_direct = not (self.is_relayed or _connects_to_members(self.config) or _connects_to_members(config))
-        has_session_per_address = self._sessions.by_name.keys() == old_names
-        if self._group is None or not (is_direct and has_session_per_address) or old_names.isdisjoint(new_names):
+        if self._group is None or not self.can_reconfigure or _connects_to_members(config):
+            return False
+        if old_names.isdisjoint(new_names):
             return False
 
         was_disconnected = self.state.is_disconnected

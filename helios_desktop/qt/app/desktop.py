@@ -272,7 +272,10 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
 
 
 async def _open_forwarded_cluster(source: SourceOptions, program: Program, host: WindowHost) -> None:
-    """Show the cluster that a second launch names. If it is already connected, it keeps its settings."""
+    """Show the cluster that a second launch names. An open cluster keeps its settings, also during an outage.
+
+    Only explicit options change them, and only if the cluster has no working connection.
+    """
     # The user is not at the terminal of this process, so credentials and approvals are asked for in the window.
     try:
         config = await resolve_cluster(
@@ -284,10 +287,12 @@ async def _open_forwarded_cluster(source: SourceOptions, program: Program, host:
     window = host.window
     window.show_error("")
     cluster = program.fleet.find(config)
-    if cluster is not None and cluster.is_connected:
+    has_options = source != SourceOptions(name=source.name)
+    if cluster is not None and not cluster.is_dead and (cluster.is_connected or not has_options):
         window.view.navigator.show(cluster)
-        window.request_approval(cluster, config.addresses)
-        if source != SourceOptions(name=source.name):
+        if cluster.monitor is not None and cluster.monitor.can_reconfigure:
+            window.request_approval(cluster, config.addresses)
+        if has_options:
             window.show_error("Options ignored: this cluster is already connected. To change it, use Edit connection.")
     elif config.lacks_login:
         window.sign_in(config)

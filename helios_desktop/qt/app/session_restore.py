@@ -229,5 +229,6 @@ def _saved_cluster_of(opened: OpenCluster) -> SavedCluster | None:
         unsaved_cluster(config),
         id=config.saved_id,
         name=config.name if config.saved_id else "",
-        insecure_skip_tls_verify=config.tls.skips_verify and not config.skips_verify_once,
+        insecure_skip_tls_verify=config.tls.skips_verify and not config.is_insecure_once,
+        allows_plain_text=config.allows_plain_text and not config.is_insecure_once,
     )

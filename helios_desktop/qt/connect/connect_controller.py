@@ -12,6 +12,7 @@ from shiboken6 import isValid
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoError, ask_for_password
 from helios_desktop.core.config.credential_store import CredentialStore
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.fleet import OpenCluster, find_saved
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError
@@ -398,6 +399,7 @@ class ConnectController:
             reason=reason,
             stored_login=stored_login,
             connects=connects,
+            run_check=ClusterCheck.run,
         )
         self._tasks.start(self._show_secret_store(dialog))
 

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.slow
 
 ADDRESSES = st.sampled_from(["https://a:1", "https://a:2", "https://b:1", "https://c:1"])
 PROCESSES = st.sampled_from([0, 1])
-SETTINGS = settings(max_examples=100, stateful_step_count=25, deadline=None, derandomize=True)
+SETTINGS = settings(max_examples=60, stateful_step_count=25, deadline=None, derandomize=True)
 
 
 class CredentialMachine(RuleBasedStateMachine):

@@ -99,6 +99,7 @@ async def test_legacy_secret_is_pinned_while_locked(home: Home, keyring: FakeKey
     keyring.error = OSError()
     with pytest.raises(MissingLoginError):
         await home.launch(PROD)
+    await home.store.save(PROD, LOGIN)  # the user enters the password instead
     keyring.error = None
 
     with pytest.raises(ApprovalNeededError):

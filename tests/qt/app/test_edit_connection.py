@@ -401,11 +401,21 @@ async def test_second_launch_keeps_options(host: WindowHost, program: Program, s
     assert host.window.panels.banner.text.startswith("Options ignored")
 
 
+async def test_second_launch_during_outage_keeps_login(host: WindowHost, program: Program) -> None:
+    cluster = SavedCluster(id="db", name="db", addresses=("etcd://127.0.0.1:1",), username=USERNAME)
+    host.saved_clusters.save(cluster)
+    await host.connect(make_config(cluster, LOGIN))
+
+    await _open_forwarded_cluster(SourceOptions(name="db"), program, host)
+
+    assert monitor_of(host.window).config.credentials == LOGIN
+
+
 async def test_session_forgets_insecure_option(start: Start, last: SessionFile) -> None:
     config = make_config(replace(UNREACHABLE, insecure_skip_tls_verify=True), Credentials())
 
     async with start() as window:
-        await window._host.connect(dataclasses.replace(config, skips_verify_once=True))
+        await window._host.connect(dataclasses.replace(config, is_insecure_once=True))
 
     (cluster,) = last.read().clusters
     assert cluster.saved_cluster is not None
