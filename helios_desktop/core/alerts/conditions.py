@@ -70,7 +70,7 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     are_all_lost = len(missing) == len(expected)
 
     unknown: set[AlertKind] = set()
-    if are_all_lost and (expected or not state.observers):
+    if are_all_lost and (expected or not state.observers or state.is_disconnected):
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
     # That data arrives again is no good news while it does not show whether writes work.
     sight_regained_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0

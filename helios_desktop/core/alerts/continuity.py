@@ -6,19 +6,40 @@ has removed the address of an affected node. Such an alert is held until its nod
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
-from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, EndedCondition, is_out, seems_over
+from helios_desktop.core.alerts.conditions import (
+    Alerts,
+    ConditionReport,
+    EndedCondition,
+    is_out,
+    is_reporting,
+    seems_over,
+)
 from helios_desktop.core.alerts.reconciler import UNSEEN_END_CHECKS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import members_text
 from helios_protocol.names import sorted_names
-from helios_protocol.timestamps import EpochNs
+from helios_protocol.timestamps import NS, EpochNs
 
 _Result = Condition | EndedCondition
+_HANDOVER_NS: Final = 30 * NS
+"""A new run detects an ongoing trouble again within this time, even if its connections have to time out first."""
+
+
+class _Sighting(NamedTuple):
+    """The latest report of a trouble. `offset` converts the incident's occurrence numbers to the alert's."""
+
+    incident_key: tuple[str, int]
+    offset: int
+    occurrence: int
+    at_ns: EpochNs
 
 
 @dataclass
@@ -27,10 +48,11 @@ class _TrackedAlert:
 
     Attributes:
         text: The incident's latest description.
-        members: The cluster's members when the alert began, to recognize a different cluster.
+        members: The cluster's members before an edit, to recognize a different cluster.
         nodes: The affected nodes whose recovery has not been observed.
         is_held: The end of an incident no longer resolves the alert by itself.
         healthy_checks: The times of the consecutive checks in which a held alert seemed over.
+        sightings: The latest sighting of each trouble, by name.
     """
 
     text: str
@@ -38,9 +60,36 @@ class _TrackedAlert:
     nodes: set[str] = field(default_factory=set)
     is_held: bool = False
     healthy_checks: list[EpochNs] = field(default_factory=list)
+    sightings: dict[str, _Sighting] = field(default_factory=dict)
 
     def is_same_cluster(self, state: ClusterState) -> bool:
         return not self.members.isdisjoint(state.members)
+
+    def update(self, condition: Condition, incident: Incident, state: ClusterState) -> Condition:
+        """Record an open incident, and return its condition with the troubles numbered for the alert."""
+        if self.is_same_cluster(state):
+            self.text = condition.text
+            self.nodes |= {span.node for span in incident.spans if span.is_open and span.node}
+
+        numbered = {trouble: self._renumber(trouble, incident, state.now_ns) for trouble in condition.named}
+        due = frozenset(numbered[trouble] for trouble in condition.due)
+        return replace(condition, due=due, named=frozenset(numbered.values()))
+
+    def _renumber(self, trouble: Trouble, incident: Incident, now_ns: EpochNs) -> Trouble:
+        """Each incident counts occurrences from 1, so a new outage would otherwise look already announced."""
+        last = self.sightings.get(trouble.name)
+        if last is None:
+            offset = 0
+        elif last.incident_key == incident.key:
+            offset = last.offset
+        elif now_ns - last.at_ns < _HANDOVER_NS:
+            offset = last.occurrence - trouble.occurrence
+        else:
+            offset = last.occurrence - trouble.occurrence + 1
+
+        occurrence = trouble.occurrence + offset
+        self.sightings[trouble.name] = _Sighting(incident.key, offset, occurrence, now_ns)
+        return Trouble(trouble.name, occurrence)
 
 
 class AlertContinuity:
@@ -69,15 +118,19 @@ class AlertContinuity:
         active = {key: alert for key, alert in alerts.active.items() if key not in alerts.cleared}
 
         report = self._with_aliases(report, alerts)
-        conditions = {condition.key: condition for condition in report.conditions}
-        self._track(conditions, active, state)
+        self._tracked = {key: tracked for key, tracked in self._tracked.items() if key in active}
+        conditions = self._track(report, state)
 
         results: dict[AlertKey, _Result] = {**conditions, **report.ended}
         for key, alert in active.items():
             if key in self._tracked:
                 results[key] = self._check_incident(alert, results.get(key), state)
-            elif alert.kind == "observer_lost" and alert.subject in self._removed_addresses:
-                results[key] = self._check_removed_address(alert, state)
+            elif (
+                alert.kind == "observer_lost"
+                and key not in results
+                and (result := self._check_connection(alert, state))
+            ):
+                results[key] = result
 
         return replace(
             report,
@@ -88,7 +141,8 @@ class AlertContinuity:
     def _check_incident(self, alert: Alert, found: _Result | None, state: ClusterState) -> _Result:
         tracked = self._tracked[alert.key]
         unmonitored = dict(self._unmonitored_nodes(tracked, state))
-        if found is not None and not (tracked.is_held or unmonitored):
+        is_end_unconfirmed = isinstance(found, EndedCondition) and bool(tracked.nodes)
+        if found is not None and not (tracked.is_held or unmonitored or is_end_unconfirmed):
             return found
 
         tracked.is_held = True
@@ -97,15 +151,25 @@ class AlertContinuity:
         condition = found if isinstance(found, Condition) else _held_condition(alert, tracked.text)
         return _with_restore_advice(condition, unmonitored)
 
-    def _check_removed_address(self, alert: Alert, state: ClusterState) -> _Result:
-        """End the alert about a removed address, such as a typo, unless nothing else shows that its node is well."""
-        text = f"The address {alert.subject} was removed from the connection settings."
-        nodes = [node for node, address in self._address_by_node.items() if address == alert.subject]
-        if not any(is_out(state, node) or not state.members for node in nodes):
-            return EndedCondition(text, state.now_ns, is_end_seen=False)
+    def _check_connection(self, alert: Alert, state: ClusterState) -> _Result | None:
+        """Hold or end a connection alert whose condition went with a removed address; None if it ends normally."""
+        if alert.subject:
+            addresses = self._removed_addresses & {alert.subject}
+        elif state.health.writes is Writes.WORKING:
+            return None
+        else:
+            addresses = self._removed_addresses
 
-        unmonitored = {} if _may_have_other_source(state) else dict.fromkeys(nodes, alert.subject)
-        return _with_restore_advice(_held_condition(alert, text), unmonitored)
+        address_by_node = {node: address for node, address in self._address_by_node.items() if address in addresses}
+        missing = {node: address for node, address in address_by_node.items() if is_out(state, node)}
+        if missing or (address_by_node and not state.members):
+            condition = _held_condition(alert, f"No status from {members_text(sorted_names(address_by_node))}.")
+            return condition if _may_have_other_source(state) else _with_restore_advice(condition, missing)
+
+        if alert.subject not in addresses:
+            return None
+        text = _outcome(address_by_node, state) or f"The address {alert.subject} was removed from the connection."
+        return EndedCondition(text, state.now_ns, is_end_seen=False)
 
     def _remember_addresses(self, state: ClusterState, addresses: Collection[str]) -> None:
         self._known_addresses.update(addresses)
@@ -136,22 +200,28 @@ class AlertContinuity:
     def _alias(self, key: AlertKey) -> AlertKey:
         return self._aliases.get(key, key)
 
-    def _track(
-        self, conditions: Mapping[AlertKey, Condition], active: Collection[AlertKey], state: ClusterState
-    ) -> None:
-        self._tracked = {key: tracked for key, tracked in self._tracked.items() if key in active}
+    def _track(self, report: ConditionReport, state: ClusterState) -> dict[AlertKey, Condition]:
+        """Update the tracked alerts from the state, and return the report's conditions by key."""
         for tracked in self._tracked.values():
-            if tracked.is_held and tracked.is_same_cluster(state):
-                tracked.nodes = {node for node in tracked.nodes if is_out(state, node)}
+            if state.members and not (tracked.is_held or self._removed_addresses):
+                tracked.members = frozenset(state.members)  # without an edit, the cluster itself has changed
+            if tracked.is_same_cluster(state):
+                tracked.nodes = {node for node in tracked.nodes if self._awaits_recovery(node, tracked, state)}
 
+        conditions = {condition.key: condition for condition in report.conditions}
         for incident in state.open_incidents:
             key = self._alias(("incident", incident.subject))
-            if key not in conditions:
-                continue
-            tracked = self._tracked.setdefault(key, _TrackedAlert("", frozenset(state.members)))
-            tracked.text = conditions[key].text
-            if not tracked.is_held:
-                tracked.nodes = {span.node for span in incident.spans if span.is_open and span.node}
+            if key in conditions:
+                tracked = self._tracked.setdefault(key, _TrackedAlert(conditions[key].text, frozenset(state.members)))
+                conditions[key] = tracked.update(conditions[key], incident, state)
+        return conditions
+
+    def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
+        """Return whether a node is still missing. Unless the alert is held, only silent nodes with an address count."""
+        if tracked.is_held:
+            return is_out(state, node)
+        reports = any(observer.node == node and is_reporting(observer) for observer in state.active_observers)
+        return node in self._address_by_node and is_out(state, node) and not reports
 
     def _unmonitored_nodes(self, tracked: _TrackedAlert, state: ClusterState) -> Iterator[tuple[str, str]]:
         """Yield the ID and the removed address of each affected node on which nothing reports any more."""
@@ -197,12 +267,14 @@ def _confirm_end(
     if len(tracked.healthy_checks) < UNSEEN_END_CHECKS:
         return None
 
-    outcomes = [
-        f"{node} has recovered." if node in state.members else f"{node} was removed from the cluster."
-        for node in alert.nodes
-    ]
-    text = " ".join(outcomes) or "The cluster has recovered."
+    text = _outcome(alert.nodes, state) or "The cluster has recovered."
     return EndedCondition(text, tracked.healthy_checks[0], is_end_seen=False)
+
+
+def _outcome(nodes: Collection[str], state: ClusterState) -> str:
+    return " ".join(
+        f"{node} has recovered." if node in state.members else f"{node} was removed from the cluster." for node in nodes
+    )
 
 
 def _held_condition(alert: Alert, text: str) -> Condition:

@@ -323,13 +323,15 @@ class Monitor:
 
         Returns:
             False if nothing was changed, and a new monitor is needed: `can_reconfigure` is False, or `config` keeps
-            none of the addresses and so may be a different cluster.
+            none of the addresses that have identified the cluster, and so may be a different cluster.
         """
         old_names = {address.name for address in self.config.addresses}
         new_names = {address.name for address in config.addresses}
         if self._group is None or not self.can_reconfigure or _connects_to_members(config):
             return False
-        if old_names.isdisjoint(new_names):
+        # The identity check compares new gateways with the member lists of the remaining ones.
+        identified_names = {name for name, observer in self.state.observers.items() if observer.report.members}
+        if new_names.isdisjoint(identified_names or old_names):
             return False
 
         was_disconnected = self.state.is_disconnected

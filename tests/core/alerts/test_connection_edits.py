@@ -338,6 +338,73 @@ def test_refused_password_is_retried_only_if_typed_again() -> None:
 
 
 @pytest.mark.slow
+def test_mistyped_password_is_no_recovery() -> None:
+    async def action(site: Site) -> None:
+        await site.edit(credentials=Credentials(USERNAME, "typo", is_typed=True))
+        await site.advance(50)
+        await site.change_password()
+        await site.advance(40)
+
+    site = during_fault(NODE_FAILURE, action)
+
+    assert {alert["status"] for alert in site.alerts if "incident" in alert["id"]} == {"active"}
+    assert len(site.incidents) == 1
+
+
+@pytest.mark.slow
+def test_carried_alert_announces_next_outage() -> None:
+    async def action(site: Site) -> None:
+        site.servers["node2"].is_running = True
+        await site.advance(35)
+        await EDITS["all addresses"](site)
+        await site.advance(30)
+        site.alerts.clear()
+
+        await site.servers["node2"].stop()
+        await site.advance(30)
+
+    assert "Writes are probably stopped" in during_fault(QUORUM_LOSS, action).alerts[-1]["text"]
+
+
+@pytest.mark.slow
+def test_carried_alert_waits_for_later_failure() -> None:
+    async def action(site: Site) -> None:
+        await EDITS["all addresses"](site)
+        await site.advance(20)
+        await site.servers["node2"].stop()
+        await site.advance(20)
+        await site.edit(addresses=site.addresses("node1", "node3", host="localhost"))
+        site.servers["node3"].is_running = True
+        await site.advance(70)
+
+    assert "no longer monitors node2" in during_fault(NODE_FAILURE, action).alerts[-1]["text"]
+
+
+@pytest.mark.slow
+def test_total_outage_survives_disconnect_and_removal() -> None:
+    async def action(site: Site) -> None:
+        (monitor,) = site.monitors
+        monitor.disconnect()
+        await site.advance(20)
+        monitor.reconnect_now()
+        await site.edit(addresses=site.addresses("node1"))
+        site.servers["node1"].is_running = True
+        await site.advance(80)
+
+    assert during_fault(NODES, action).notifications == [("active", "critical"), ("active", "critical")]
+
+
+@pytest.mark.slow
+def test_unidentified_address_needs_new_run() -> None:
+    async def action(site: Site) -> None:
+        typo = parse_address("127.0.0.1:1")
+        await site.edit(addresses=(*site.addresses(*NODES), typo))
+        await site.edit(addresses=(*site.addresses(*NODES, host="localhost"), typo))
+
+    assert len(during_fault((), action).monitors) == 2
+
+
+@pytest.mark.slow
 def test_edit_keeps_disconnect() -> None:
     async def action(site: Site) -> None:
         (monitor,) = site.monitors

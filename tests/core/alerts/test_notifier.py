@@ -83,7 +83,7 @@ async def test_retry_after_is_respected(chat: Chat) -> None:
         cluster.run(20, but=("node3",))
         assert statuses(await delivered(cluster, chat)) == ["active"] * 3
     first_s, second_s = cluster.slept_s
-    assert first_s < 40 <= second_s
+    assert first_s < 40 <= second_s < 60
 
 
 async def test_notification_that_is_always_rejected_keeps_back_no_other(chat: Chat) -> None:

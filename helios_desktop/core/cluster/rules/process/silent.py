@@ -10,6 +10,7 @@ from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant, is_back
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import LOST_CLUE, Clue
+from helios_desktop.core.model.observation import FAILED, Cause
 
 _REFUSED: Final = "Connection refused: the node or its gateway is down"
 _WITHOUT_STATUS: Final = "The gateway answers, but gets no status from the node"
@@ -39,7 +40,18 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _responds(facts: Facts, node: str) -> bool:
     """A server that refuses our login, for example, is no longer silent."""
-    return is_back(facts, node) or (node in facts.evidence.observers and facts.evidence.observers[node].is_excused)
+    if is_back(facts, node):
+        return True
+    observer = facts.evidence.observers.get(node)
+    if observer is None or not observer.is_excused:
+        return False
+
+    connection = observer.connection
+    if connection.failure is Cause.BAD_CREDENTIALS:
+        # If the others stop reporting too, the password is wrong everywhere, and may never have been sent here.
+        reported_ns = (other.report.reported_ns for other in facts.evidence.valid_observers.values())
+        return connection.phase in FAILED and max(reported_ns, default=0) > (connection.since_ns or 0)
+    return connection.failure not in {Cause.UNAPPROVED, Cause.PLAIN_TEXT}  # these are never contacted
 
 
 _IS_RUNNING: Final = Step("Check whether {nodes} {is} running.")
