@@ -190,7 +190,7 @@ class FakeHost:
         self.settings = LiveSettings(SettingsFile(folder))
         self.journals = folder / "journals"
         self.now_ns = 0
-        self.mutes = Mutes(self.journals, lambda: self.now_ns)
+        self.mutes = Mutes(self.journals, lambda: self.now_ns, lambda: self.now_ns)
         self.demos = 0
         self.configs: list[ClusterConfig] = []
         self.recordings: list[Path] = []

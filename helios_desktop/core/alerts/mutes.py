@@ -1,77 +1,119 @@
 """The clusters whose alerts the user has muted, and until when."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
+from helios_desktop.core.config.toml_file import file_lock
 from helios_desktop.core.monitor.histories import ClusterKey
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_protocol.json_codec import DECODE_ERRORS
-from helios_protocol.timestamps import EpochNs
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system import portable
 
+_LONGEST_LEGACY_MUTE_NS: Final = 24 * 3_600 * NS
 _log = logging.getLogger(__name__)
 
 
 class _Mute(Struct, frozen=True):
+    """A stored mute, in wall-clock time. Files from before 0.9.0 have no duration."""
+
     cluster: ClusterKey
     until_ns: Annotated[int, Meta(le=2**63 - 1)]
+    duration_ns: int = _LONGEST_LEGACY_MUTE_NS
+
+    def covers(self, at_ns: EpochNs) -> bool:
+        return self.until_ns - self.duration_ns <= at_ns < self.until_ns
 
 
 class Mutes:
-    """Keeps the mutes of all clusters in a file. A cluster finds its mute by the same rule as its history.
+    """The mutes of all clusters. A cluster finds its mute by the same rule as its history.
+
+    Mutes expire by a monotonic clock; the wall-clock times in the file only carry them across a restart. Other
+    instances share the file, so each change is applied to its current content, under a lock.
 
     Args:
-        folder: The folder of the journals. The constructor reads the file below it.
-        now_ns: Returns the system's time.
+        folder: The journal folder. The constructor loads the file below it, and deletes expired and future mutes.
+        now_ns: Returns the wall-clock time.
+        elapsed_ns: Returns a monotonic time that includes sleep.
 
     Attributes:
         problem: Sentences that say why the last change was not saved; "" if it was. The change applies anyway.
     """
 
-    def __init__(self, folder: Path, now_ns: Callable[[], EpochNs]) -> None:
+    def __init__(
+        self, folder: Path, now_ns: Callable[[], EpochNs], elapsed_ns: Callable[[], int] = portable.elapsed_ns
+    ) -> None:
         self.problem = ""
         self._path = folder / "alerts" / "mutes.json"
         self._now_ns = now_ns
-        self._mutes = _read(self._path)
+        self._elapsed_ns = elapsed_ns
+
+        self._deadlines = {mute: elapsed_ns() + mute.until_ns - now_ns() for mute in _read(self._path)}
+        self._delete({mute for mute in self._deadlines if not mute.covers(now_ns())})
 
     def until_ns(self, cluster: ClusterKey) -> EpochNs | None:
-        """Return when the mute of a cluster ends; None if it is not muted now."""
-        return max((mute.until_ns for mute in self._current() if mute.cluster.matches(cluster)), default=None)
+        """Return when a cluster's mute ends by the current wall clock, or None. Also deletes expired mutes."""
+        elapsed_ns = self._elapsed_ns()
+        self._delete({mute for mute, deadline in self._deadlines.items() if deadline <= elapsed_ns})
+
+        deadlines = [deadline for mute, deadline in self._deadlines.items() if mute.cluster.matches(cluster)]
+        return self._now_ns() + max(deadlines) - elapsed_ns if deadlines else None
 
     def mute(self, cluster: ClusterKey, duration_ns: int) -> None:
         """Mute a cluster for this long from now. That replaces its earlier mute."""
-        self._store([*self._without(cluster), _Mute(cluster, self._now_ns() + duration_ns)])
+        mute = _Mute(cluster, self._now_ns() + duration_ns, duration_ns)
+        self._forget(cluster)
+        self._deadlines[mute] = self._elapsed_ns() + duration_ns
+        self._update_file(lambda stored: [*_without(stored, cluster), mute])
 
     def unmute(self, cluster: ClusterKey) -> None:
         """End the mute of a cluster, if it has one."""
-        self._store(self._without(cluster))
+        self._forget(cluster)
+        self._update_file(lambda stored: _without(stored, cluster))
 
     def move(self, old: ClusterKey, new: ClusterKey) -> None:
         """Let a cluster keep its mute, if it has one, after it was saved or has got other addresses."""
-        if (until_ns := self.until_ns(old)) is not None:
-            self._store([*self._without(old), _Mute(new, until_ns)])
 
-    def _current(self) -> list[_Mute]:
-        return [mute for mute in self._mutes if mute.until_ns > self._now_ns()]
+        def moved(mute: _Mute) -> _Mute:
+            return replace(mute, cluster=new) if mute.cluster.matches(old) else mute
 
-    def _without(self, cluster: ClusterKey) -> list[_Mute]:
-        return [mute for mute in self._current() if not mute.cluster.matches(cluster)]
+        if self.until_ns(old) is not None:
+            self._deadlines = {moved(mute): deadline for mute, deadline in self._deadlines.items()}
+            self._update_file(lambda stored: [moved(mute) for mute in stored])
 
-    def _store(self, mutes: list[_Mute]) -> None:
-        self._mutes = mutes
+    def _forget(self, cluster: ClusterKey) -> None:
+        self._deadlines = {mute: self._deadlines[mute] for mute in _without(self._deadlines, cluster)}
+
+    def _delete(self, mutes: set[_Mute]) -> None:
+        """Delete exactly these mutes: another instance may have muted the same cluster again."""
+        if not mutes:
+            return
+        for mute in mutes:
+            del self._deadlines[mute]
+        self._update_file(lambda stored: [mute for mute in stored if mute not in mutes])
+
+    def _update_file(self, change: Callable[[list[_Mute]], list[_Mute]]) -> None:
         self.problem = ""
         try:
-            write_atomically(self._path, msgspec.json.encode(mutes))
+            with file_lock(self._path, OSError):
+                mutes = change(_read(self._path))
+                write_atomically(self._path, msgspec.json.encode(mutes))
         except OSError as error:
             self.problem = (
-                f"The change of the mute lasts only until you quit: {error.strerror or error}. "
+                f"The change of the mute lasts only until you quit: {error}. "
                 f"Make sure that {self._path.parent} is writable and has free space."
             )
             _log.error("%s", self.problem)
+
+
+def _without(mutes: Iterable[_Mute], cluster: ClusterKey) -> list[_Mute]:
+    return [mute for mute in mutes if not mute.cluster.matches(cluster)]
 
 
 def _read(path: Path) -> list[_Mute]:
