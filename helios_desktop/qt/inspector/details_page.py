@@ -12,6 +12,7 @@ from PySide6.QtCore import QRectF, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QAction,
     QDesktopServices,
+    QFocusEvent,
     QFont,
     QImage,
     QMouseEvent,
@@ -33,7 +34,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
-from helios_desktop.qt.widgets.labels import make_note, show_dimmed
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_dimmed
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_CHARACTERS: Final = 20_000
@@ -97,10 +98,17 @@ class DetailsPage(QWidget):
         """Who sent the message that is shown, and when. It stays in view while the text scrolls."""
         self.origin.setContentsMargins(MARGIN, 4, MARGIN, 4)
         self.origin.hide()
+        self.paused_note = make_label("Updates are paused while text is selected.", kind="warning")
+        self.paused_note.setWordWrap(True)
+        self.paused_note.setContentsMargins(MARGIN, 8, MARGIN, 0)
+        self.paused_note.hide()
         self._buttons = hbox(None, margins=(MARGIN, 12, MARGIN, MARGIN))
-        self.setLayout(vbox(self.origin, self.text, self._buttons, grows=self.text))
+        # The note is below the text, so that it moves nothing while the user drags a selection.
+        self.setLayout(vbox(self.origin, self.text, self.paused_note, self._buttons, grows=self.text))
         self.setFocusProxy(self.text)
         self.text.anchorClicked.connect(self._follow)
+        # Queued, because the document must not be replaced while Qt is changing its selection.
+        self.text.selectionChanged.connect(self._resume, Qt.ConnectionType.QueuedConnection)
 
     def make_body(self) -> str:
         """Return the HTML of the page."""
@@ -121,11 +129,15 @@ class DetailsPage(QWidget):
         drawn = now, view.health.level, view.theme, view.times, self.width()
         if self.isVisible() and drawn != self._drawn:
             self._drawn = drawn
-            self._messages.clear()
+            shown_messages = self._messages
+            self._messages = {}
             body = self.make_body()
             self.origin.setVisible(bool(self.origin.text()))
             self.text.show_body(body, self.subject)
             self.text.setAccessibleName(self.title)
+            self.paused_note.setVisible(self.text.is_stale)
+            if self.text.is_stale:
+                self._messages = shown_messages  # the copy links still belong to the old text
 
     def redraw(self) -> None:
         """Rebuild the page with `make_body` now, or with the next `refresh` after a hidden page is shown."""
@@ -184,6 +196,10 @@ class DetailsPage(QWidget):
         super().resizeEvent(event)
         self.refresh()
 
+    def _resume(self) -> None:
+        if self.text.is_stale and not self.text.has_selected_text:
+            self.redraw()
+
     def _follow(self, url: QUrl) -> None:
         link = url.toString()
         if not self.text.is_link_focused:
@@ -205,14 +221,17 @@ class DetailsPage(QWidget):
 class DetailsText(QTextBrowser):
     """A text browser that shows the HTML passed to `show_body`, in the colours of the theme.
 
-    While the user has selected text, updates of the same page are ignored. A link that Qt selects because
-    it has the focus does not block updates.
+    While the user has selected text, updates of the same page are skipped. The selection ends when the focus leaves.
+
+    Attributes:
+        is_stale: Whether the last `show_body` skipped a change.
     """
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
         self._shown = ("", "")
+        self.is_stale = False
         self.images: Mapping[str, QImage] = {}
         """The images by name, for `<img src=…>`."""
         self.marked: list[str] = []
@@ -234,6 +253,11 @@ class DetailsText(QTextBrowser):
         cursor = self.textCursor()
         links = {self._link_before(at) for at in (cursor.selectionStart() + 1, cursor.selectionEnd())}
         return cursor.hasSelection() and len(links) == 1 and "" not in links
+
+    @property
+    def has_selected_text(self) -> bool:
+        """Whether there is a selection, other than a link that Qt selects because it has the focus."""
+        return self.textCursor().hasSelection() and not self.is_link_focused
 
     def _link_before(self, position: int) -> str:
         cursor = QTextCursor(self.document())
@@ -298,7 +322,9 @@ class DetailsText(QTextBrowser):
         body = f"<style>{page_style(theme, px)}</style>{body}"
         is_same_page = subject == self._shown[1]
         link = self._link_before(self.textCursor().selectionEnd()) if self.is_link_focused else ""
-        if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection() and not link):
+        is_changed = (body, subject) != self._shown
+        self.is_stale = is_changed and is_same_page and self.has_selected_text
+        if self.is_stale or not is_changed:
             return
         scroll = self.verticalScrollBar().value() if is_same_page else 0
         self._shown = body, subject
@@ -362,6 +388,13 @@ class DetailsText(QTextBrowser):
             else:
                 draw_symbol(painter, name, box.center(), theme.text_secondary)
         return image
+
+    def focusOutEvent(self, event: QFocusEvent) -> None:
+        """Deselect the text so that updates resume, unless a menu opens: its *Copy* needs the selection."""
+        super().focusOutEvent(event)
+        is_menu = event.reason() in {Qt.FocusReason.PopupFocusReason, Qt.FocusReason.MenuBarFocusReason}
+        if self.has_selected_text and not is_menu:
+            self.clear_selection()
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:
         """Follow a link without leaving it selected."""

@@ -199,12 +199,19 @@ class EventDetails(DetailsPage):
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
 
         view = self._view
+        # The viewpoint holds the row as it was when it was opened. A gap or a latency rise may have changed since.
+        current_row = next((period for period in view.periods or () if period.key == row.key), None)
+        is_untracked = row.is_lasting and current_row is None
+        row = current_row or row
+
         self.title = row.subject.rstrip(",.:;")
         rest = (self._derivation or row.rest).rstrip(".")
         leading_name = next((member for member in view.latest.members if rest.startswith(member)), "")
         at = date_time_text(row.at_ns, clock_style(view.times), digits=3, with_zone=True)
         head = paragraph(as_sentence(rest, leading_name)) if rest else ""
         head += paragraph("", f"{at}, for {row.duration}" if row.duration else at)
+        if is_untracked:
+            head += paragraph("This row may be out of date.", "See the timeline for its current state.")
 
         incidents = section("During", self._during(row.at_ns))
         if view.viewpoint.origin is not None:

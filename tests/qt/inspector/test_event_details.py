@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator
 
 import pytest
+from msgspec.structs import replace
 from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
@@ -11,6 +12,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
@@ -190,3 +192,22 @@ async def test_related_events_of_a_new_event_keep_arriving(
 async def test_related_events_are_listed_before_the_journal_is_read(page: EventDetails, recorded: FakeCluster) -> None:
     select_event(page._view, numbers_of(recorded, "leader_lost")[0])
     assert "node2 became leader, term 5" in text_of(page)
+
+
+def test_ongoing_row_follows_timeline(qtbot: QtBot, live: FakeCluster) -> None:
+    view = view_of(live)
+    page = EventDetails(view, strict_tasks())
+    qtbot.addWidget(page)
+    page.show()
+    row = Row(key="gap", at_ns=live.now_ns, kind=RowKind.ERRORS, type="no_data", subject="No data", is_lasting=True)
+    view.show_periods([row])
+    view.navigator.open_row(row)
+
+    view.show_periods([replace(row, is_lasting=False, duration="40 s")])
+    page.redraw()
+    assert "for 40 s" in text_of(page)
+    assert "out of date" not in text_of(page)
+
+    view.show_periods([])
+    page.redraw()
+    assert "out of date" in text_of(page)

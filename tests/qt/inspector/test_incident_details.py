@@ -4,8 +4,9 @@ import re
 from collections.abc import Callable
 
 import pytest
-from PySide6.QtCore import Qt, QUrl
-from PySide6.QtGui import QDesktopServices, QGuiApplication
+from PySide6.QtCore import QEvent, Qt, QUrl
+from PySide6.QtGui import QDesktopServices, QFocusEvent, QGuiApplication
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.rules.rule import Step
@@ -23,6 +24,7 @@ from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster, without_metr
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.qt import user
 from tests.support.qt.simulated import FakeDemoCluster
+from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
 Explain = Callable[[FakeCluster], IncidentDetails]
@@ -180,6 +182,30 @@ async def test_selected_text_stays_while_values_change(explain: Explain, live: F
     page.redraw()
     assert page.text.plain_text == before
     assert page.text.textCursor().hasSelection()
+    assert page.paused_note.isVisible()
+
+
+@pytest.mark.parametrize("reason", [Qt.FocusReason.MouseFocusReason, Qt.FocusReason.ActiveWindowFocusReason])
+async def test_focus_loss_resumes_updates(explain: Explain, live: FakeCluster, reason: Qt.FocusReason) -> None:
+    page = explain(live)
+    page.text.selectAll()
+    live.now_s += 2
+    live.go_live()
+    page.refresh()
+    assert "22:13:22" not in page.text.plain_text
+
+    QApplication.sendEvent(page.text, QFocusEvent(QEvent.Type.FocusOut, reason))
+    await until(page.paused_note.isHidden)
+    assert "22:13:22" in page.text.plain_text
+
+
+async def test_context_menu_keeps_selection(explain: Explain, live: FakeCluster) -> None:
+    page = explain(live)
+    page.text.selectAll()
+    QApplication.sendEvent(page.text, QFocusEvent(QEvent.Type.FocusOut, Qt.FocusReason.PopupFocusReason))
+    page.redraw()
+    assert page.text.textCursor().hasSelection()
+    assert page.paused_note.isHidden()
 
 
 async def test_page_keeps_updating_after_a_click_on_a_link(explain: Explain, live: FakeCluster) -> None:
