@@ -269,10 +269,10 @@ class ViewContext(QObject):
 
     def colours_with(self, nodes: Iterable[str]) -> dict[str, MemberColour]:
         """Return the colours of the members and of `nodes`. A node has one colour, whichever others are asked for."""
-        members = {*self.latest.role_spans, *self.latest.nodes}
-        all_nodes = members.union(nodes)
-        self._former_nodes += sorted_names(all_nodes.difference(members, self._former_nodes))
-        colours = member_colours(members, self._former_nodes)
+        slots = self.latest.all_colour_slots
+        all_nodes = {*self.latest.role_spans, *self.latest.nodes, *nodes}
+        self._former_nodes += sorted_names(all_nodes.difference(slots, self._former_nodes))
+        colours = member_colours(slots, self._former_nodes)
         return {node: colours[node] for node in all_nodes}
 
     def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:

@@ -44,6 +44,7 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
         commit_index=pending.commit_index,
         started_ns=_start_times(state),
         nodes_by_server=_nodes_by_server(state) if members else {},
+        colour_slots=dict(state.all_colour_slots),
     )
     if not state.leaderships:
         return seen
@@ -84,6 +85,8 @@ def compare_with_last_run(
     seen = state.last_seen
     if is_tick and observation.source == _SOURCE:
         seen = _decode(observation)
+        if seen is not None and not state.members:
+            state = replace(state, colour_slots=seen.colour_slots)
     if seen is None or state.is_simulated:
         return state, tuple(events)
     state = replace(state, earlier_nodes=seen.nodes_by_server)

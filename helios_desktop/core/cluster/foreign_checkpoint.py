@@ -53,6 +53,7 @@ _log = logging.getLogger(__name__)
 class _AnyState(Struct):
     now_ns: Annotated[int, Meta(ge=0, le=MAX_TIME_NS)]
     observers: dict[str, dict[str, Any]]
+    colour_slots: dict[str, int] = {}
 
 
 def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
@@ -128,7 +129,7 @@ def restore_foreign(stored: bytes) -> ClusterState:
         raise CheckpointError(str(error)) from None
     observations = sorted(distinct, key=lambda observation: observation.received_ns)[-_MAX_OBSERVATIONS:]
 
-    state = ClusterState()
+    state = ClusterState(colour_slots=foreign.colour_slots)
     for observation in observations:
         name = observation.observer
         if name not in state.observers:
@@ -146,7 +147,13 @@ def restore_foreign(stored: bytes) -> ClusterState:
         freshness = observer.freshness
         if freshness.steady_ns is not None:
             observers[name] = replace(observer, freshness=replace(freshness, steady_ns=freshness.last_status_ns))
-    return ClusterState(now_ns=foreign.now_ns, observers=observers, members=state.members, nodes=state.nodes)
+    return ClusterState(
+        now_ns=foreign.now_ns,
+        observers=observers,
+        members=state.members,
+        nodes=state.nodes,
+        colour_slots=state.colour_slots,
+    )
 
 
 def _observations_in(value: object) -> Iterator[Observation]:

@@ -17,6 +17,7 @@ from helios_desktop.core.model.event import Event, Gap, LatencyRise
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import FindingSpan, Incident, Outage
+from helios_desktop.core.model.member_colours import assign_slots
 from helios_desktop.core.model.observation import (
     HELIOS_SOURCE,
     RECEIVING,
@@ -29,6 +30,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_protocol.messages import Snapshot, Stats, UptimeHistory
+from helios_protocol.names import sorted_names
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, TimeKind
 from helios_protocol.topics import Topic
 
@@ -586,6 +588,7 @@ class LastSeen(Struct, frozen=True, gc=False):
         commit_index: The highest reported commit index; 0 if unknown.
         started_ns: When each member's process had started, by member name.
         nodes_by_server: The present or removed member on which each server reported, by `ObserverState.name`.
+        colour_slots: The run's `ClusterState.all_colour_slots`, which the next run adopts.
     """
 
     at_ns: Annotated[Int64, TimeKind.INSTANT]
@@ -595,6 +598,7 @@ class LastSeen(Struct, frozen=True, gc=False):
     commit_index: int = 0
     started_ns: Mapping[str, Annotated[Int64, TimeKind.INSTANT]] = field(default_factory=dict)
     nodes_by_server: Mapping[str, str] = field(default_factory=dict)
+    colour_slots: Mapping[str, Int64] = field(default_factory=dict)
 
 
 class Outdated(StrEnum):
@@ -641,6 +645,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         outdated: What the next update of the view must compute.
         withdrawn_outages: The last guesses that were taken out of `outages`. See `withdrawals.py`.
         earlier_nodes: `LastSeen.nodes_by_server` of the run before, since a server that is off cannot name its node.
+        colour_slots: The colour assignments of current and recently removed members. Read `all_colour_slots`.
     """
 
     now_ns: EpochNs = 0
@@ -672,6 +677,12 @@ class ClusterState(Struct, frozen=True, gc=False):
     outdated: Outdated = Outdated.VERDICT
     withdrawn_outages: tuple[Outage, ...] = ()
     earlier_nodes: Mapping[str, str] = MappingProxyType({})
+    colour_slots: Mapping[str, int] = MappingProxyType({})
+
+    @property
+    def all_colour_slots(self) -> Mapping[str, int]:
+        """The slots for `member_colours`. Checkpoints from before 0.9.0 store none, so their nodes go by name."""
+        return self.colour_slots or assign_slots({}, sorted_names({*self.role_spans, *self.nodes}))
 
     @property
     def server(self) -> str:

@@ -530,7 +530,7 @@ def chart(
     missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
     all_bands = [*missing, *bands(periods, *span)]
 
-    colours = member_colours(summary.end.role_spans, nodes)
+    colours = member_colours(summary.end.all_colour_slots, nodes)
     during = None if description is None else description.span_ns
     affected = () if description is None else description.incident.nodes
     senders = sorted(curves.senders) if len(curves.senders) <= _MAX_SENDERS else senders_of(())

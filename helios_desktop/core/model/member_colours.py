@@ -1,10 +1,8 @@
 """The colour of each member's line and name, the same in the window and the report."""
 
-from collections.abc import Iterable
-from itertools import cycle
+from collections.abc import Collection, Iterable, Mapping
+from itertools import count
 from typing import Final, Literal, NamedTuple
-
-from helios_protocol.names import sorted_names
 
 Stroke = Literal["solid", "dashed", "dotted"]
 
@@ -20,24 +18,47 @@ class MemberColour(NamedTuple):
 _COLOURS: Final = (
     ("#3fbfe4", "#08749c"),
     ("#c592f0", "#8a3fc7"),
-    ("#d3dcea", "#2b2f36"),
-    ("#ff8fc0", "#c2257f"),
+    ("#ff70c0", "#c2257f"),
+    ("#7df0f0", "#006a70"),
     ("#7c7cff", "#2a2aa8"),
     ("#b9e8a0", "#587a00"),
     ("#2fb3ae", "#14501a"),
 )
-"""No member is amber or red, which stand for problems. Green stands for a healthy cluster, so it comes last."""
+"""Amber and red are reserved for problems, and grey for text. Green suggests a healthy cluster, so it comes last."""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
 _MEMBERS_PER_STROKE: Final = 3
 
 
-def member_colours(names: Iterable[str], former_names: Iterable[str] = ()) -> dict[str, MemberColour]:
-    """Return the colour of each member, by sorted name. After three members, the lines are dashed, then dotted.
+def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, int]:
+    """Return `slots` plus an unused slot for each new name. A slot is a number that selects a colour and a stroke.
 
     Args:
-        names: All members of the latest run, including removed members, so that the others keep their colours.
-        former_names: Members of earlier runs. They get the next colours, in the given order.
+        slots: The existing assignments, which never change.
+        names: The nodes that are shown together, in assignment order. A new one avoids the others' colours if possible.
     """
-    members = dict.fromkeys([*sorted_names(set(names)), *former_names])
-    strokes = cycle(stroke for stroke in _STROKES for _member in range(_MEMBERS_PER_STROKE))
-    return {name: MemberColour(*colour, stroke) for name, colour, stroke in zip(members, cycle(_COLOURS), strokes)}
+    result = dict(slots)
+    for name in names:
+        if name in result:
+            continue
+        used_slots = set(result.values())
+        used_colours = {result[other] % len(_COLOURS) for other in names if other in result}
+        if len(used_colours) == len(_COLOURS):
+            used_colours.clear()
+        free_slots = (slot for slot in count() if slot not in used_slots)
+        result[name] = next(slot for slot in free_slots if slot % len(_COLOURS) not in used_colours)
+    return result
+
+
+def member_colours(slots: Mapping[str, int], other_names: Iterable[str] = ()) -> dict[str, MemberColour]:
+    """Return each node's colour. After three slots, the lines are dashed, then dotted.
+
+    Args:
+        slots: Usually `ClusterState.all_colour_slots`.
+        other_names: Nodes that may have no slot, such as long-removed members. They get unused ones, in this order.
+    """
+    return {name: _slot_colour(slot) for name, slot in assign_slots(slots, list(other_names)).items()}
+
+
+def _slot_colour(slot: int) -> MemberColour:
+    dark, light = _COLOURS[slot % len(_COLOURS)]
+    return MemberColour(dark, light, _STROKES[slot // _MEMBERS_PER_STROKE % len(_STROKES)])

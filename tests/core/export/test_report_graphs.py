@@ -184,7 +184,7 @@ def server_with_totals() -> Guide:
 
 def test_totals_are_drawn_as_the_mean_in_the_colour_of_each_sender() -> None:
     guide = server_with_totals()
-    colours = member_colours(["a", "b"])
+    colours = member_colours({}, ["a", "b"])
     span = guide.observations[0].received_ns, guide.now_ns
     curves = Curves(span, ["latency"])
     curves.add(guide.series, curves.span[1])

@@ -176,7 +176,7 @@ def test_cards_leave_out_what_does_not_fit_and_go_with_their_nodes(
     assert [card.card.node for card in nodes.findChildren(NodeCard) if card.isVisible()] == ["node1", "node2", "node3"]
     (symbol,) = nodes.cards["node1"].findChildren(Symbol)
     star = symbol.pixmap().toImage()
-    assert star.pixelColor(star.rect().center()).name() == member_colours(nodes.cards)["node1"].dark
+    assert star.pixelColor(star.rect().center()).name() == member_colours({}, nodes.cards)["node1"].dark
 
 
 @pytest.mark.parametrize(

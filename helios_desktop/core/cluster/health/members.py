@@ -6,9 +6,10 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import quorum_of
-from helios_desktop.core.cluster.health.role_spans import rename_role_spans
+from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, rename_role_spans
 from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.member_colours import assign_slots
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import ListedMember, Role
 from helios_protocol.messages import MAX_MEMBERS, PeerChange
@@ -201,7 +202,13 @@ def _renamed(listed: Members, state: ClusterState) -> Members:
 
 
 def _with_members(state: ClusterState, members: Members) -> ClusterState:
-    return replace(state, members={node: members[node] for node in sorted_names(members)})
+    names = sorted_names(members)
+    slots = assign_slots(state.all_colour_slots, names)
+
+    # Current members go last, which keeps the others in order of removal.
+    removed_nodes = [node for node in slots if node not in members]
+    kept_slots = {node: slots[node] for node in [*removed_nodes[-MAX_REMOVED:], *names]}
+    return replace(state, members={node: members[node] for node in names}, colour_slots=kept_slots)
 
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
@@ -211,6 +218,7 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
     changes = state.changes
     incidents = state.open_incidents
     spans = state.role_spans
+    slots = dict(state.all_colour_slots)
 
     for node, old in state.members.items():
         entry = by_member_id.get(old.member_id) or listed.get(node) or old
@@ -221,13 +229,16 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
         members[new.id] = new
 
         if new.id != node:
+            if node in slots:
+                slots.setdefault(new.id, slots.pop(node))
             spans = rename_role_spans(spans, node, new.id)
             changes = tuple(replace(change, node=new.id) if change.node == node else change for change in changes)
             incidents = tuple(_with_name(incident, node, new.id) for incident in incidents)
 
     if members == state.members:
         return state
-    return replace(_with_members(state, members), changes=changes, open_incidents=incidents, role_spans=spans)
+    state = replace(state, changes=changes, open_incidents=incidents, role_spans=spans, colour_slots=slots)
+    return _with_members(state, members)
 
 
 def _updated_member(old: ListedMember, new: ListedMember, *, is_current: bool) -> ListedMember:

@@ -1,0 +1,60 @@
+"""Nodes keep their colours across membership changes and monitoring runs."""
+
+import json
+
+from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, restore, store
+from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
+from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
+from helios_desktop.core.model.compression import compress, decompress
+from helios_desktop.core.model.member_colours import MemberColour, member_colours
+from tests.support.fold_driver import FoldDriver
+
+
+def report_peers(driver: FoldDriver, *peers: str) -> dict[str, MemberColour]:
+    """Let the leader list its peers, and return the members' colours."""
+    status = {"node_id": "node2", "state": "Leader", "leader": "node2", "term": 5, "commit_index": 9, "last_applied": 9}
+    driver.frame("a", "status", status | {"peers": list(peers)})
+    driver.wait(1)
+    colours = member_colours(driver.state.all_colour_slots)
+    return {node: colours[node] for node in ("node2", *peers)}
+
+
+def restart(driver: FoldDriver) -> FoldDriver:
+    seen = last_seen_in(restore(store(driver.state)))
+    assert seen is not None
+    new_driver = FoldDriver("a")
+    new_driver.see(first_tick(new_driver.state.now_ns, seen))
+    return new_driver
+
+
+def test_colours_survive_changes_and_restarts() -> None:
+    driver = FoldDriver("a")
+    original = report_peers(driver, "node1", "node3")
+    extended = report_peers(driver, "node0", "node1", "node3")
+    assert original.items() < extended.items()
+    assert restore_foreign(store(driver.state)).colour_slots == driver.state.colour_slots
+    assert report_peers(driver, "node0", "node3").items() < extended.items()
+
+    driver = restart(restart(driver))  # the run in between reaches no node
+    assert report_peers(driver, "node0", "node3").items() < extended.items()
+    assert report_peers(driver, "added", "node0", "node1", "node3").items() > extended.items()
+
+
+def test_replacements_get_distinct_colours() -> None:
+    driver = FoldDriver("a")
+    original = report_peers(driver, "node3")
+    for number in range(2 * MAX_REMOVED):
+        colours = report_peers(driver, "node3", f"added{number}")
+        assert original.items() < colours.items()
+        assert len({colour.dark for colour in colours.values()}) == 3
+    assert len(driver.state.colour_slots) == 3 + MAX_REMOVED
+
+
+def test_old_checkpoint_assigns_by_name() -> None:
+    driver = FoldDriver("a")
+    report_peers(driver, "node3", "node1")
+    fields = json.loads(decompress(store(driver.state), MAX_STATE_BYTES))
+    del fields["colour_slots"]
+    state = restore(compress(json.dumps(fields).encode(), 1))
+    assert state.all_colour_slots == {"node1": 0, "node2": 1, "node3": 2}
