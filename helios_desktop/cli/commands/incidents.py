@@ -31,9 +31,10 @@ from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
+from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, mark_open_rows
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import Progress
+from helios_desktop.core.timeline.faults import END_UNKNOWN
 from helios_protocol.timestamps import NS
 
 
@@ -120,7 +121,7 @@ async def incidents_of_recording(
         within = resolve_range(path, options.bounds, None)
         job = Job(progress)
         if rows := all_incident_rows(path, within):
-            return rows, None
+            return mark_open_rows(path, rows), None
         with read_range(path, within.since_ns, within.until_ns, job) as recorded:
             curves = checked_curves(recorded.span, recorded.summary.end.source)
             recorded.fill(curves, job)
@@ -165,5 +166,6 @@ def _record(row: IncidentRow) -> dict[str, object]:
 def _line(row: IncidentRow, *, is_coloured: bool) -> str:
     text = row.summary
     if row.incident.over_ns is None and row.duration and row.duration_ns >= NS:
-        text = f"{text}; not resolved after {duration_text(row.duration_ns)}"
+        duration = duration_text(row.duration_ns)
+        text += f"; not resolved after {duration}" if row.is_open else f"; lasted at least {duration}. {END_UNKNOWN}"
     return f"{line_start(row.at_ns, row.severity, None, is_coloured=is_coloured)} {escaped(text)}"

@@ -16,6 +16,7 @@ from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
+from helios_desktop.core.system.files import WriterLock
 from helios_system.tasks import in_background
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
 from tests.support.journals import write_journal
@@ -58,7 +59,28 @@ async def test_recording_has_one_line_per_incident(observations: list[Observatio
     first, second = await show(path)
     assert " ! node2 was " in first
     assert " for 2" in first
-    assert " ! node3 was down; not resolved after 20.0 s" in second
+    assert " ! node3 was down; lasted at least 20.0 s. Its end was not recorded." in second
+
+
+@pytest.mark.parametrize("has_later_run", [False, True])
+async def test_unresolved_only_in_current_run(
+    observations: list[Observation], tmp_path: Path, has_later_run: bool
+) -> None:
+    path = tmp_path / "a.helios"
+    write_journal(path, observations)
+    if has_later_run:
+        driver = FoldDriver()
+        driver.now_ns = observations[-1].received_ns + 60 * NS
+        driver.wait(2)
+        write_journal(path, driver.observations)
+
+    lock = WriterLock(path)
+    assert lock.acquire()
+    try:
+        _first, second = await show(path)
+    finally:
+        lock.release()
+    assert second.endswith("Its end was not recorded." if has_later_run else "not resolved after 20.0 s")
 
 
 async def test_json_has_cause_times_and_duration(observations: list[Observation], tmp_path: Path) -> None:
