@@ -696,6 +696,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return "; ".join(filter(None, (what, outage)))
 
     @property
+    def data_risks(self) -> set[tuple[str, str]]:
+        """The cause and the node of each finding about lost or endangered data."""
+        return {(span.cause, span.node) for span in self.spans if span.cause in _ABOUT_DATA}
+
+    @property
     def worst_outage(self) -> str:
         """A phrase such as `writes are stopped` if a harmful outage is the worst part of the incident; otherwise "".
 
