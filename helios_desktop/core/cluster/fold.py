@@ -21,6 +21,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster import standing, view
 from helios_desktop.core.cluster.continuation import compare_with_last_run
+from helios_desktop.core.cluster.health.joining import is_waiting_to_join
 from helios_desktop.core.cluster.health.lateness import has_slept, track_lateness
 from helios_desktop.core.cluster.health.members import after_peer_change
 from helios_desktop.core.cluster.identity import check_cluster
@@ -211,7 +212,7 @@ def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
 
 
 def _infer_events(update: _Update) -> list[Event]:
-    if update.after.report is update.before.report:
+    if update.after.report is update.before.report or is_waiting_to_join(update.state, update.after):
         return []
     is_push = update.message is not None and type(update.message.body) in PUSHED
     return inferred_events.from_report(update.state, update.before, update.after, update.observation, is_push=is_push)

@@ -1,7 +1,7 @@
 """Which servers of a connection belong to its cluster? The reports of the others are ignored.
 
 etcd has a cluster id. The guide has none, so two gateways belong together if their member lists overlap, and if both or
-neither is a simulation. The largest group of gateways is the cluster.
+neither is a simulation. The largest group of gateways is the cluster. An empty node without peers is in no group.
 """
 
 from collections.abc import Mapping
@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster import view
 from helios_desktop.core.cluster.continuation import has_waited
+from helios_desktop.core.cluster.health.joining import is_unconfigured
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event, OtherCluster
@@ -96,7 +97,9 @@ def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulate
         return IdentityCheck(state, before, reading, events)  # a missing list proves nothing
     if state.is_removed(before) and reading.report.node == state.last_known_node(before):
         return IdentityCheck(state, before, reading, events)  # all members that it knows may have been replaced since
-    if not its_members or not our_members or its_members & our_members:
+    has_other_gateways = any(name != before.name for name in our_lists)
+    is_new_node = is_unconfigured(reading.report) and has_other_gateways and is_simulated == state.is_simulated
+    if is_new_node or not its_members or not our_members or its_members & our_members:
         return IdentityCheck(state, _with_other_cluster(before, None), reading, events)
 
     # The gateway lists none of our members. The group with more gateways, or else with more members, is the cluster.

@@ -14,6 +14,7 @@ from helios_desktop.core.cluster import standing
 from helios_desktop.core.cluster.headline import sum_up, sum_up_connections
 from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.joining import is_unconfigured, is_waiting_to_join
 from helios_desktop.core.cluster.health.leader import Leadership, election_time_ns, find_leadership
 from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
@@ -80,6 +81,9 @@ def after_report(
     Returns:
         The new state, and the events that follow from the change.
     """
+    if is_waiting_to_join(state, after):
+        return state, []
+
     old = before.report
     new = after.report
     old_members = state.members
@@ -276,6 +280,8 @@ def _without_members(state: ClusterState) -> ClusterHealth:
     if any(observer.report.has_role(Role.LEARNER) for observer in state.observers.values()):
         text = "Only a learner reports, and it does not know the other members. Connect to a voting member."
         return ClusterHealth(detail=text)
+    if state.observers and all(is_unconfigured(observer.report) for observer in state.observers.values()):
+        return ClusterHealth(detail="None of the nodes has joined a cluster yet.")
     return sum_up_connections(state)
 
 

@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.joining import is_waiting_to_join
 from helios_desktop.core.cluster.state import ClusterState, DataLoss, ObserverState, Outdated, WriteHistory
 from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
@@ -36,7 +37,8 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     if not (had_fallen or _has_term_fallen(before, after)):
         return False
 
-    current_reports = (observer.report for observer in state.observers.values() if not observer.freshness.is_stale)
+    observers = (observer for observer in state.observers.values() if not is_waiting_to_join(state, observer))
+    current_reports = (observer.report for observer in observers if not observer.freshness.is_stale)
     return all((report.present_term or 0) <= term for report in current_reports)
 
 

@@ -16,6 +16,8 @@ from helios_protocol.timestamps import NS, EpochNs
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
 _LAST_COMMIT_NS: Final = 2 * NS
 """A commit can seem this much later than the response that allowed it, whose time is reported in whole seconds."""
+_FIRST_SYNC_NS: Final = 60 * NS
+"""How long a new member may stay empty before it counts as partitioned. Leaves time for a snapshot transfer."""
 _SAME_START_NS: Final = 60 * NS  # our choice: an uptime can be late, or rounded
 _STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after the second status, plus a margin
 
@@ -337,6 +339,12 @@ class Evidence:
         """
         additions = (change for change in self.state.changes if change.kind == "added" and change.node == node)
         return any(self.now_ns - change.at_ns <= within_ns for change in additions)
+
+    def is_joining(self, node: str) -> bool:
+        """Return whether a member was added so recently that it may still be waiting for the leader's data."""
+        status = self.status(node)
+        is_empty = status is not None and not status.commit_index
+        return self.has_joined(node, _FIRST_SYNC_NS if is_empty else self.cut_off_ns)
 
     def can_commit(self, node: str, within_ns: int = 0) -> bool | None:
         """Return whether a leader can commit entries, judging by its reported contact with its peers.

@@ -81,8 +81,11 @@ class MemberFacts:
 
     @property
     def earliest_loss_ns(self) -> int:
-        """A loss is dated at most one report before the member last counted as reachable."""
-        return _reachable_until_ns(self.node, self.evidence) - self.evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
+        """A loss is dated at most one report before the member last counted as reachable, and after its addition."""
+        evidence = self.evidence
+        reachable_ns = _reachable_until_ns(self.node, evidence) - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
+        additions = (change for change in evidence.state.changes if (change.kind, change.node) == ("added", self.node))
+        return max([reachable_ns, *(change.at_ns for change in additions)])
 
     @property
     def seems_to_hang(self) -> bool:
@@ -289,7 +292,7 @@ class MemberFacts:
     @cached_property
     def do_statuses_decide(self) -> bool:
         """Its statuses can show that it is left out. A process that has just started or continued needs a moment."""
-        if self.valid_observer is None or not self.is_on_its_own:
+        if self.valid_observer is None or not self.is_on_its_own or self.evidence.is_joining(self.node):
             return False
         settled_ns = self.report.statuses[-1].at_ns - self.evidence.cut_off_ns
         was_connected = (self.valid_observer.connection.opened_ns or 0) <= settled_ns

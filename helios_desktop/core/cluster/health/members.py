@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import quorum_of
+from helios_desktop.core.cluster.health.joining import admit_new_members
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, rename_role_spans
 from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
 from helios_desktop.core.model.incident import Incident
@@ -61,7 +62,8 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
         return state
 
     at_ns = observation.received_ns
-    return with_change(_with_members(state, members), MemberChange(kind, node, at_ns, at_ns))
+    state = admit_new_members(state, _with_members(state, members))
+    return with_change(state, MemberChange(kind, node, at_ns, at_ns))
 
 
 def after_member_list(
@@ -110,7 +112,7 @@ def after_member_list(
     if not (added or removed) or len(members) > MAX_MEMBERS:
         return state, promotions
 
-    state = _with_members(state, members)
+    state = admit_new_members(state, _with_members(state, members))
     changes = _seen_changes(lists, added, removed)
     for change in changes:
         after_ns = before.report.reported_ns

@@ -19,7 +19,8 @@ _GRACE_NS: Final = 6 * NS
 def _find(facts: Facts) -> Iterator[Finding]:
     if facts.recent(cause="split_brain") is not None:
         return  # that says it already
-    reports = {node: observer.report for node, observer in facts.evidence.valid_observers.items()}
+    observers = facts.evidence.valid_observers
+    reports = {node: observer.report for node, observer in observers.items() if not facts.evidence.is_joining(node)}
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
     grace_ns = facts.evidence.paced(_GRACE_NS)
     for (node, first), (other, second) in combinations(lists, 2):
