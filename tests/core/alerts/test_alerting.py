@@ -1,6 +1,7 @@
 """The alerts of a monitored cluster: which ones notify the user, and when."""
 
 import random
+from unittest.mock import patch
 
 import pytest
 
@@ -87,3 +88,13 @@ def test_alerts_continue_with_the_next_monitor() -> None:
     cluster.alerting.follow(cluster.monitor)
     cluster.wait(10)
     assert cluster.news == [("node3", False)]
+
+
+def test_replaced_monitor_no_longer_triggers_checks() -> None:
+    cluster = ClusterWithMonitor(AlertSettings())
+    cluster.alerting.follow(ClusterWithMonitor(AlertSettings()).monitor)
+
+    with patch.object(cluster.notifier, "update") as update:
+        cluster.run(2)
+
+    update.assert_not_called()
