@@ -126,7 +126,7 @@ def fold(state: ClusterState, observation: Observation) -> FoldResult:
     except DECODE_ERRORS:
         return state, ()
     if _is_log_import(state, observation, change):
-        return state, ()
+        return replace(state, logged_until_ns=observation.received_ns), ()
 
     if change is not None and change.cause is Cause.ADDRESS_REMOVED:
         return _remove_observer(state, change, observation)
@@ -446,7 +446,8 @@ def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observatio
 def _fold_tick(state: ClusterState, observation: Observation) -> FoldResult:
     """Apply a tick: update rates, detect timeouts, and compute the view."""
     now_ns = observation.received_ns
-    suspension = inferred_events.monitor_suspended(state, observation) if state.observers else None
+    is_imported = state.logged_until_ns is not None and not state.observers  # imports have pauses between ticks
+    suspension = None if is_imported else inferred_events.monitor_suspended(state, observation)
     events = [event for event in (inferred_events.clock_changed(observation), suspension) if event is not None]
 
     changed_observers: dict[str, ObserverState] = {}
