@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
 from helios_desktop.core.alerts.urgency import PAST_OUTAGE, find_urgency, may_continue
 from helios_desktop.core.cluster.headline import is_quorum_at_risk, tunnel_doubt
+from helios_desktop.core.cluster.health.joining import is_waiting_to_join
 from helios_desktop.core.cluster.health.lateness import fresh_since_ns, lateness_doubt
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
@@ -67,7 +68,8 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 
     expected = [observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer, state)]
-    are_all_lost = len(missing) == len(expected)
+    # A node that has not joined yet says nothing about the cluster.
+    are_all_lost = all(_is_missing(observer, state) for observer in expected if not is_waiting_to_join(state, observer))
 
     unknown: set[AlertKind] = set()
     if are_all_lost and (expected or not state.observers or state.is_disconnected):

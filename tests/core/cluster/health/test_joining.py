@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
@@ -82,6 +83,14 @@ def test_rebuilt_node(status: dict[str, Any]) -> None:
     assert causes(cluster) == {"membership_change"}
     assert "node_restarted" not in types(cluster.events)
     assert cluster.alerts() == []
+
+
+@pytest.mark.parametrize("status", WAITING)
+def test_loss_of_all_members_is_critical(status: str) -> None:
+    cluster = start_node3(WAITING[status])
+    cluster.fail(["node1", "node2"])
+    cluster.run(30)
+    assert [condition.severity for condition in find_conditions(cluster.state).conditions] == [Severity.CRITICAL]
 
 
 def test_rebuilt_node_added_before_start() -> None:
