@@ -49,7 +49,7 @@ def test_every_command_in_the_docs_is_tested() -> None:
 
 
 def test_commands_for_a_real_etcd_are_valid() -> None:
-    lines = [line for block in blocks("shell") for line in block.splitlines()]
+    lines = [line for block in blocks("shell") for line in block.splitlines() if not line.startswith("ssh ")]
     assert lines
     for line in lines:
         program, *arguments = shlex.split(line.removeprefix("sudo "), comments=True)

@@ -51,6 +51,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.LOGIN_EXPIRED,
             Cause.REVOKED,
             Cause.PLAIN_TEXT,
+            Cause.UNAPPROVED,
         ),
     ),
     "No messages received": (
@@ -81,6 +82,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.TOO_MUCH_DATA,
             Cause.SERVER_ERROR,
             Cause.SLEPT,
+            Cause.ADDRESS_REMOVED,
             Cause.INTERNAL_ERROR,
         ),
     ),
