@@ -12,6 +12,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.mutes import Mutes
+from helios_desktop.core.alerts.reconciler import UNSEEN_END_CHECKS
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.settings import AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -114,7 +115,10 @@ def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(driver: AlertsDri
     wait(3, reopened)
     assert driver.kinds == [("incident", False)]
     reopened.go_live()
-    wait(5, reopened, live)
+    for _ in range(UNSEEN_END_CHECKS):
+        for node in ("node1", "node2", "node3"):
+            reopened.status(node)
+        wait(1, reopened, live)
     assert driver.kinds == [("incident", False), ("incident", True)]
     closed: list[OpenCluster] = []
     driver.alerting.closed.connect(closed.append)

@@ -461,7 +461,8 @@ async def test_warning_about_another_cluster_stays_after_an_edit(start: Start, l
 
         monitor = monitor_of(window)
         dialog = await edit(window)
-        enter(dialog.form, address=site.server.url.replace("127.0.0.1", "localhost"), password=PASSWORD)
+        alias = site.server.url.replace("127.0.0.1", "localhost")
+        enter(dialog.form, address=alias, server_name="127.0.0.1", password=PASSWORD)
         await accept(window, dialog)
         await until(lambda: monitor_of(window) is not monitor and shows_leader(window))
         assert window.panels.banner.text.startswith("This may be another cluster")

@@ -25,7 +25,7 @@ def attempts_of(rejected: ConnectionChange, seconds: int, fixed_s: int | None = 
     return attempts
 
 
-@pytest.mark.parametrize("cause", sorted(REJECTIONS - {Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS}))
+@pytest.mark.parametrize("cause", sorted(REJECTIONS - {Cause.UNAPPROVED, Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS}))
 def test_each_member_retries_a_rejection_within_30_s(cause: Cause) -> None:
     assert [at_s for at_s, name in attempts_of(ConnectionChange(Phase.REJECTED, cause), 100) if name == "b"] == [
         2,
@@ -52,7 +52,7 @@ def test_other_members_follow_a_login_that_works() -> None:
     assert attempts_of(INTERCEPTED, 2_000, fixed_s=100) == [(60, "a"), (180, "b"), (181, "c"), (181, "a")]
 
 
-@pytest.mark.parametrize("cause", [Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS])
+@pytest.mark.parametrize("cause", [Cause.UNAPPROVED, Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS])
 def test_unsupported_address_and_refused_password_are_not_repeated(cause: Cause) -> None:
     assert not attempts_of(ConnectionChange(Phase.REJECTED, cause), 2_000)
 
