@@ -542,13 +542,13 @@ async def test_user_corrects_a_typo_changes_the_password_and_replaces_each_node(
             click(banner.add)
             await until_healthy(window, members)
 
-            old_server = members.pop(0)
+            members.pop(0)
             form_cluster(members, term)
             await until(banner.drop.isVisible)
             click(banner.drop)
             await until(window.start_page.connect_.isEnabled)
             await until_healthy(window, members)
-            assert not old_server.sockets
+            await until(lambda: [server for server in servers if server.sockets] == members)
 
     await until(lambda: not any(server.sockets for server in servers))
     async with start() as window:

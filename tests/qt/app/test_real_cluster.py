@@ -82,9 +82,11 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
     await until(lambda: "Writes were stopped" in timeline(window))
 
     rows = list(csv.DictReader((await export(window, Format.CSV, tmp_path / "timeline.csv")).splitlines()))
-    assert {follower, leader, *majority} == {
-        node for row in rows if row["type"] == "fault" for node in re.findall(r"node\d", row["node"])
-    }
+    # PySyncObj can take 15 s to connect its nodes, so a node that was never killed may be partitioned.
+    faults = [json.loads(row["data"]) for row in rows if row["type"] == "fault"]
+    down_nodes = {fault["node_id"] for fault in faults if fault["cause"] in {"stopped", "silent"}}
+    assert down_nodes == {follower, leader, *majority}
+
     outage = max((row for row in rows if row["type"] == "outage"), key=lambda row: float(row["duration_s"] or 0))
     since, until_end = (json.loads(outage["data"])[key] for key in ("since", "until"))
     assert datetime.fromisoformat(since).timestamp() < started_s
