@@ -146,6 +146,11 @@ class MemberHealth(Struct, frozen=True, gc=False):
         return self.reachability in LOST
 
     @property
+    def is_unknown(self) -> bool:
+        """Whether neither the member's role nor its reachability is currently known."""
+        return self.role is Role.UNKNOWN and self.reachability is Reachability.UNKNOWN and not self.other_role
+
+    @property
     def lost_text(self) -> str:
         """The label of a lost member, such as `Down`, `Not responding`, `Unreachable`, or its own state."""
         if self.is_stopped:

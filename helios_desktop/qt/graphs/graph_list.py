@@ -23,6 +23,7 @@ from helios_desktop.core.cluster.history.metric_history import history_limit
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.present_values import present_metrics
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.node_values import TURNED_OFF
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, graph_overview
 from helios_desktop.core.graphs.periods import series_keys
@@ -39,7 +40,6 @@ from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_graph
 from helios_protocol.messages import MAX_METRICS
 from helios_protocol.topics import Topic
 
-TURNED_OFF: Final = "Turned off"
 _METRICS_OFF: Final = "Custom metrics are turned off"
 _FILTER_FROM: Final = 12
 """A list with this many metrics gets a field to filter it."""

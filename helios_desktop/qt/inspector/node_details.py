@@ -1,15 +1,13 @@
 """The details of one node: its state, what to do, who reports what about it, and how it compares with the leader."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
-from functools import partial
 from itertools import islice
 from typing import Final
 
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
 from helios_desktop.core.cluster.ingest.present_values import present_metrics
-from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.cluster.rules.adviser import adviser_of
+from helios_desktop.core.cluster.node_values import NODE_VALUES, NodeContext, disk_values
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -25,12 +23,11 @@ from helios_desktop.core.model.formatting import (
     plain_numbers,
     sent_number_text,
     signed_text,
-    size_text,
 )
 from helios_desktop.core.model.health import Health, MemberHealth
 from helios_desktop.core.model.message_summaries import stats_summary
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.model.report import MemberReport, Role
+from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
@@ -48,15 +45,12 @@ from helios_desktop.qt.inspector.details_page import (
     steps,
     table,
 )
-from helios_desktop.qt.inspector.node_reports import quotes_about, reported_role
-from helios_desktop.qt.status.card_text import TURNED_OFF, uptime_value
+from helios_desktop.qt.inspector.node_reports import quotes_about
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.viewpoint import Viewpoint
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
-from helios_protocol.timestamps import NS, format_timestamp
-from helios_protocol.topics import Topic
 from helios_system.tasks import LatestTask, Tasks
 
 MAX_HISTORY: Final = 5
@@ -64,12 +58,6 @@ _TEST_S: Final = 1.0
 """After the first status, the test waits this long for different types of messages."""
 _MAX_METRICS: Final = 128
 """A longer text takes too long to lay out each second."""
-_SOURCES: Final = {
-    "Writes waiting": "Writes waiting are the leader's uncommitted entries.",
-    "Entries behind": "Helios Desktop computes the entries behind.",
-    "Round trip, p50": "The leader measures the round trips.",
-}
-"""Explains the rows of the comparison that a node has not sent itself."""
 
 
 class NodeDetails(DetailsPage):
@@ -274,11 +262,14 @@ class NodeDetails(DetailsPage):
         if leader is not None and leader is not node:
             nodes.append(leader)
 
+        contexts = [NodeContext(node.id, state, view.health, view.now_ns) for node in nodes]
         rows = []
-        for name, text_of in self._values():
-            texts = [text_of(node) for node in nodes]
+        notes = []
+        for value in (*NODE_VALUES, *disk_values(state)):
+            texts = [value.text(context) for context in contexts]
             if set(texts) != {UNKNOWN}:  # no server reports all of these values
-                rows.append((name, *texts))
+                rows.append((value.label, *texts))
+                notes.append(value.note)
 
         if all(own_text == UNKNOWN for _name, own_text, *_leader in rows):
             return ""
@@ -286,91 +277,13 @@ class NodeDetails(DetailsPage):
         stale_columns = [column for column, node in enumerate(nodes, 1) if node.is_stale]
         heads = [node.id + self._stale_age(node) for node in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
-        sources = " ".join(_SOURCES[name] for name, *_texts in rows if name in _SOURCES)
+        sources = " ".join(filter(None, notes))
         return section(title, table(heads, rows, stale_columns), caption(sources))
 
     def _stale_age(self, node: NodeState) -> str:
         if node.reported_ns is None or not node.is_stale:
             return ""
         return f", {age_text(self._view.now_ns - node.reported_ns)} ago"
-
-    def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
-        def unless_off(topic: Topic, text: Callable[[NodeState], str]) -> Callable[[NodeState], str]:
-            return text if off_since_ns(self._view.state, topic) is None else lambda _node: TURNED_OFF
-
-        return (
-            ("Role", self._role),
-            ("Term", lambda node: amount_text(node.term)),
-            ("Commit index", lambda node: count_text(node.commit_index)),
-            ("Last applied", lambda node: count_text(node.last_applied)),
-            ("Writes waiting", lambda node: _waiting_writes(self._report(node))),
-            ("Entries behind", lambda node: amount_text(node.lag)),
-            ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
-            ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),
-            ("Uptime", unless_off(Topic.UPTIME, self._uptime)),
-            ("Total uptime", unless_off(Topic.UPTIME, lambda node: _total_uptime(self._report(node)))),
-            ("Sessions", unless_off(Topic.UPTIME, lambda node: _sessions(self._report(node)))),
-            ("Snapshot at", unless_off(Topic.SNAPSHOT, self._snapshot)),
-            *self._storage_values(),
-        )
-
-    def _role(self, node: NodeState) -> str:
-        observer = observers_by_node(self._view.state.observers.values()).get(node.id)
-        return UNKNOWN if observer is None else reported_role(observer) or UNKNOWN
-
-    def _uptime(self, node: NodeState) -> str:
-        return uptime_value(node, self._view.state, self._view.now_ns, is_old=node.is_stale).text
-
-    def _storage_values(self) -> Iterator[tuple[str, Callable[[NodeState], str]]]:
-        """Yield what members report about their disks, databases and certificates, if they do."""
-        observers = observers_by_node(self._view.state.observers.values())
-        reports = {node: observer.report for node, observer in observers.items()}
-
-        def writes_text(name: str, node: NodeState) -> str:
-            report = reports.get(node.id, MemberReport())
-            stats = [
-                disk_writes.stats
-                for measurement in report.measurements
-                for disk_writes in measurement.writes
-                if disk_writes.name == name
-            ]
-            return latency_text(stats[-1].p99_value_ms if stats else None)
-
-        def database_text(node: NodeState) -> str:
-            report = reports.get(node.id, MemberReport())
-            latest = report.measurements[-1] if report.measurements else None
-            if latest is None or latest.size_bytes is None:
-                return UNKNOWN
-            size = size_text(latest.size_bytes, latest.quota_bytes)
-            forecast = adviser_of(observers.values()).forecast(report)
-            return f"{size}, {forecast}" if forecast else size
-
-        def expiry_text(node: NodeState) -> str:
-            certificate = reports.get(node.id, MemberReport()).certificate
-            return UNKNOWN if certificate is None else format_timestamp(certificate.value.expires_s * NS)[:10]
-
-        measurements = [measurement for report in reports.values() for measurement in report.measurements]
-        for name in dict.fromkeys(writes.name for measurement in measurements for writes in measurement.writes):
-            yield f"{name[:1].upper()}{name[1:]}, p99", partial(writes_text, name)
-        if measurements:
-            yield "Database", database_text
-        if any(report.certificate for report in reports.values()):
-            yield "Certificate until", expiry_text
-
-    def _snapshot(self, node: NodeState) -> str:
-        if node.snapshot is None:
-            return UNKNOWN
-        snapshot = node.snapshot.value
-        if snapshot.index is None:
-            return "none"
-
-        details = []
-        if snapshot.term is not None:
-            details.append(f"term {snapshot.term}")
-        if snapshot.size_bytes is not None:
-            details.append(size_text(snapshot.size_bytes))
-        index = amount_text(snapshot.index)
-        return f"{index} ({', '.join(details)})" if details else index
 
 
 def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
@@ -395,25 +308,6 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
         # It does not number its messages, so only missing statuses are noticed.
         missed = traffic.counters.missed_statuses
         yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None detected")
-
-
-def _waiting_writes(report: MemberReport) -> str:
-    """Return how many entries of a leader's log are not committed yet."""
-    status = None if report.status is None else report.status.value
-    if status is None or status.role is not Role.LEADER:
-        return UNKNOWN
-    if status.log_end is None or status.commit_index is None or status.has_log_restarted:
-        return UNKNOWN
-    return count_text(status.uncommitted)
-
-
-def _total_uptime(report: MemberReport) -> str:
-    total_ns = None if report.uptime is None else report.uptime.value.total_ns
-    return UNKNOWN if total_ns is None else age_text(total_ns)
-
-
-def _sessions(report: MemberReport) -> str:
-    return amount_text(None if report.uptime is None else report.uptime.value.total_sessions)
 
 
 def _latencies(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
@@ -448,18 +342,6 @@ def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine
 
 def _age_if_old(at_ns: int, now_ns: int) -> str:
     return f"{age_text(now_ns - at_ns)} ago" if now_ns - at_ns > STALE_AFTER_NS else ""
-
-
-def _p99(node: NodeState) -> str:
-    return latency_text(node.latency.p99_value_ms if node.latency else None)
-
-
-def _median(node: NodeState) -> float | None:
-    """Return the median round trip in ms; the mean if the median is unknown."""
-    if node.latency is None:
-        return None
-    median = node.latency.p50_value_ms
-    return node.latency.avg_value_ms if median is None else median
 
 
 def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:

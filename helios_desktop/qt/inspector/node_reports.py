@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.node_values import reported_role
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.report import Role
@@ -32,14 +33,6 @@ def quotes_about(node: str, state: ClusterState, time_text: Callable[[EpochNs], 
             texts_by_time.setdefault(at_ns, []).append(text)
         for at_ns, texts in texts_by_time.items():
             yield Quote(peer, " ".join(texts), at_ns)
-
-
-def reported_role(observer: ObserverState) -> str:
-    """Return the role that the observer's node last reported, such as `Follower`; "" if it is unknown."""
-    role = observer.report.role
-    if role is None or role.value is Role.UNKNOWN:
-        return observer.report.other_role
-    return observer.capabilities.role_text(role.value).capitalize()
 
 
 def _own_text(observer: ObserverState) -> str:

@@ -3,32 +3,25 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.health.leader import is_reported_stopped
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, is_state_old, observers_by_node
+from helios_desktop.core.cluster.node_values import LAG, NODE_VALUES, TURNED_OFF, NodeContext
+from helios_desktop.core.cluster.state import ClusterState, NodeState, observers_by_node
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
     age_text,
     clock_style,
-    count_text,
-    rough_age_text,
-    size_text,
     time_text,
 )
-from helios_desktop.core.model.health import LOST, ClusterHealth, Health, MemberHealth, Reachability
-from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.health import LOST, ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_protocol.names import sorted_names
-from helios_protocol.timestamps import DAY_NS, NS, EpochNs
+from helios_protocol.timestamps import DAY_NS, EpochNs
 from helios_protocol.topics import Topic
 
-TURNED_OFF: Final = "Turned off"
 SEPARATOR: Final = "  ·  "
-_UPTIME_VALID_NS: Final = 35 * NS
-"""An uptime is valid for three periods of the slowest source that is polled for it."""
 _PAST_SYMBOLS: Final = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}
 
 
@@ -40,14 +33,14 @@ class CardValue(NamedTuple):
         text: The formatted value.
         is_old: The value is the last one that was reported, and may not be true any more.
         is_off: The subscription for the value is turned off.
-        brief: The value as a phrase that can stand for the whole card, such as `lag 3`; otherwise "".
+        priority: See `NodeValue.priority`.
     """
 
     label: str
     text: str
     is_old: bool = False
     is_off: bool = False
-    brief: str = ""
+    priority: int = 0
 
 
 class Card(NamedTuple):
@@ -94,7 +87,10 @@ class Card(NamedTuple):
     @property
     def brief(self) -> str:
         """One detail for the *All clusters* page: the cause, else the note, else a value such as `lag 3`; or ""."""
-        details = (*self.cause_parts, self.note, *(value.brief for value in self.values if not value.is_old))
+        details = [*self.cause_parts, self.note]
+        if self.role is not Role.LEADER:
+            lags = (value for value in self.values if value.label == LAG.label and value.text != UNKNOWN)
+            details += [f"lag {lag.text}" for lag in lags if not lag.is_old]
         return next(filter(None, details), "")
 
 
@@ -180,14 +176,14 @@ def _lost_card(member: MemberHealth, state: ClusterState, health: ClusterHealth,
     node = state.nodes[member.id]
     values: tuple[CardValue, ...] = ()
     if node.term is not None:
-        values = tuple(value for value in _values(node, state, member.role, now_ns, is_past=True) if not value.is_off)
+        values = tuple(value for value in _values(NodeContext(node.id, state, health, now_ns)) if not value.is_off)
     return Card(node.id, "cross", title, values=values, cause_parts=_parts(cause), is_lost=True)
 
 
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
     """Return the card of a member that is not lost."""
     node = state.nodes[member.id]
-    is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN and not member.other_role
+    is_past = member.is_unknown
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
 
     if is_past:
@@ -209,95 +205,25 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     card = Card(node.id, symbol, title, note, is_past=is_past, role=role)
     if node.lag is None and node.id not in observers_by_node(state.observers.values()):
         return card._replace(cause_parts=_parts("Not monitored", node.address))
-    return card._replace(values=tuple(_values(node, state, role, now_ns, is_past=is_past)))
+    return card._replace(values=tuple(_values(NodeContext(node.id, state, health, now_ns))))
 
 
-def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[CardValue]:
-    observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
-    is_old = is_past or node.is_stale
-    if off_since_ns(state, Topic.STATUS) is not None:
+def _values(context: NodeContext) -> Iterator[CardValue]:
+    definitions = NODE_VALUES
+    if LAG.is_off(context):
+        # One link replaces all status values.
         yield CardValue("Term and lag", TURNED_OFF, is_off=True)
-        is_old = observer.connection.opened_ns is None or observer.report.stopped is not None
-    else:
-        yield CardValue("Term", count_text(node.term), is_old)
-        yield CardValue("Commit", count_text(node.commit_index), is_old)
-        yield CardValue("Applied", count_text(node.last_applied), is_old)
-        if role is Role.LEADER:
-            status = observer.report.status
-            yield CardValue("Lag", count_text(None if status is None else status.value.unapplied), is_old)
-        else:
-            is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
-            brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
-            yield CardValue("Lag", count_text(node.lag), is_lag_old, brief=brief)
+        definitions = tuple(value for value in definitions if value.topic is not Topic.STATUS)
 
-    # A node that is partitioned still runs, and reports.
-    is_uptime_old = is_old and (node.is_stale or is_state_old(state, now_ns))
-    uptime = uptime_value(node, state, now_ns, is_old=is_uptime_old)
-    if any(observer.capabilities.has_topics for observer in state.observers.values()):
-        snapshot = CardValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
-        for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
-            yield value if off_since_ns(state, topic) is None else CardValue(value.label, TURNED_OFF, is_off=True)
-        return
-
-    # etcd reports no snapshots, and uptime and size only if it serves metrics.
-    report = observer.report
-    size = report.measurements[-1].size_bytes if report.measurements else None
-    if size is not None and report.measured is not None:
-        yield uptime
-        is_size_old = is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS
-        yield CardValue("Database", size_text(size), is_size_old)
-    elif report.status is not None and report.status.value.version:
-        yield CardValue("Version", report.status.value.version, is_old)
-
-
-def uptime_value(node: NodeState, state: ClusterState, now_ns: EpochNs, *, is_old: bool) -> CardValue:
-    """Return the uptime of a node, which counts on from the last report unless that is overdue.
-
-    Args:
-        node: The node. Its uptime is shown as unknown if it is stopped.
-        state: Supplies the last report of the node's gateway.
-        now_ns: The time to count up to.
-        is_old: The node's reports are stale. It may be dead, so it has no uptime.
-    """
-    observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
-    member = state.health.members.get(node.id) or MemberHealth(node.id)
-    if is_old or member.is_stopped or is_reported_stopped(observer):
-        return CardValue("Uptime", UNKNOWN)
-
-    report = observer.report.uptime
-    # `node.uptime_ns` can still be from the report before, and would not fit `report.at_ns`.
-    uptime_ns = None if report is None else report.value.current_ns
-    if report is None or uptime_ns is None or node.uptime_ns is None:
-        return CardValue("Uptime", UNKNOWN)
-
-    # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
-    is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes
-    elapsed_ns = max(0, now_ns - report.at_ns)
-    if not is_pushed and elapsed_ns > _UPTIME_VALID_NS:
-        return CardValue("Uptime", rough_age_text(uptime_ns), is_old=True)
-    return CardValue("Uptime", rough_age_text(uptime_ns + elapsed_ns))  # or it would lag behind “Healthy for 19 s”
-
-
-def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
-    """Return the age of the last snapshot; its index if the time at which it was taken is unknown."""
-    report = observer.report.snapshot
-    if report is None:
-        return UNKNOWN
-    snapshot = report.value
-    if snapshot.index is None:
-        return "none yet"
-
-    elapsed_ns = now_ns - report.at_ns
-    if snapshot.statistics is not None:
-        age_ms = snapshot.statistics.latest_snapshot_age_ms
-        if age_ms is not None:
-            return f"{rough_age_text(elapsed_ns + age_ms * 1_000_000)} ago"
-    elif report.observation.kind is Kind.FRAME:
-        # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
-        steady_ns = observer.freshness.steady_ns
-        if snapshot.size_bytes is not None or (steady_ns and report.at_ns > steady_ns):
-            return f"{rough_age_text(elapsed_ns)} ago"
-    return f"index {count_text(snapshot.index)}"
+    for value in definitions:
+        if value.priority is not None and value.is_on_card(context):
+            yield CardValue(
+                label=value.short_label or value.label,
+                text=value.text(context),
+                is_old=value.is_stale(context),
+                is_off=value.is_off(context),
+                priority=value.priority,
+            )
 
 
 def _parts(*parts: str) -> tuple[str, ...]:

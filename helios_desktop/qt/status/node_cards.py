@@ -8,8 +8,9 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QColor, QFontMetrics, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QLayout, QPushButton, QSizePolicy, QWidget
 
+from helios_desktop.core.cluster.node_values import NODE_VALUES, TURNED_OFF
 from helios_desktop.core.model.report import Role
-from helios_desktop.qt.status.card_text import TURNED_OFF, Card, CardValue, cards_of
+from helios_desktop.qt.status.card_text import Card, CardValue, cards_of
 from helios_desktop.qt.style.measures import MARGIN, scaled
 from helios_desktop.qt.style.style_sheet import BODY, GAP, PAD, SMALL
 from helios_desktop.qt.style.theme import ui_font
@@ -28,11 +29,8 @@ from helios_desktop.qt.widgets.labels import (
 )
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
 
-LEAVING_ORDER: Final = ("Last snapshot", "Database", "Version", "Uptime", "Applied", "Commit", "Lag")
-"""If room is short, values leave all cards in this order. A click on a card shows them all."""
 _FRAME_PX: Final = 2 * PAD + GAP
 """A card needs this width beside its texts."""
-_MAX_VALUES: Final = 6
 _MAX_FULL_ROWS: Final = 2
 """With more rows of cards, each has only its title."""
 _IN_ONE_ROW: Final = 5
@@ -132,9 +130,12 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
             text_px = measure_text(value.text, BODY, MEDIUM) + (GAP if value.is_off else 0)
             widths[value.label] = max(widths.get(value.label, 0), measure_text(value.label, SMALL), text_px)
 
-    for label in LEAVING_ORDER:
+    priorities = {value.label: value.priority for card in cards for value in card.values}
+    # The most important value always stays.
+    optional_labels = sorted(priorities, key=lambda label: priorities[label])[1:]
+    for label in reversed(optional_labels):
         if sum(width + 1 + PAD for width in widths.values()) - PAD > room:
-            widths.pop(label, None)
+            del widths[label]
     return set(widths)
 
 
@@ -180,7 +181,7 @@ class NodeCard(RowButton):
         self._note = make_label(kind="dim")
         self._placeholder = ElidedLabel("dim")
         self._placeholder.setFixedHeight(sum(QFontMetrics(ui_font(px)).height() for px in (SMALL, BODY)))
-        self._values = [_Value(view) for _column in range(_MAX_VALUES)]
+        self._values = [_Value(view) for value in NODE_VALUES if value.priority is not None]
         self.links = [value.link for value in self._values]
 
         title = hbox(self._symbol, self._name, self._state, None, self._note, gap=GAP // 2)

@@ -123,9 +123,9 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: FakeGoClust
     assert row(page, "Term") == ["42", "42"]
     follower_index, leader_index = row(page, "Commit index")
     assert follower_index >= leader_index
-    assert row(page, "Entries behind") == ["0", "—"]
+    assert row(page, "Lag") == ["0", "0"]
     assert row(page, "Uptime")[0].startswith("1 d")
-    assert row(page, "Round trip, p50")[0].endswith("µs")
+    assert row(page, "Latency, p50")[0].endswith("µs")
 
 
 def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: FakeGoCluster) -> None:

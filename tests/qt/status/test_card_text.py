@@ -32,7 +32,7 @@ def run(fake: FakeCluster, seconds: int) -> None:
 def test_uptime_has_one_unit_and_is_valid_until_the_gateway_pushes_the_next(live: FakeCluster) -> None:
     live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
     run(live, 1)
-    assert values_of(live)["Uptime"] == CardValue("Uptime", "3\xa0h")
+    assert values_of(live)["Uptime"] == CardValue("Uptime", "3\xa0h", priority=4)
     run(live, 40)
     assert not values_of(live)["Uptime"].is_old
 
@@ -107,12 +107,15 @@ def test_each_value_gets_old_when_its_own_report_is_overdue(state: ClusterState)
     card = follower(silent, later_s=3)
     assert card.note == "last status 3\xa0s ago"
     assert old_labels(card) == ["Term", "Commit", "Applied", "Last snapshot"]
-    assert CardValue("Uptime", UNKNOWN) in card.values
+    assert CardValue("Uptime", UNKNOWN, priority=4) in card.values
     off = replace(silent, off_spans=(Gap("", "topic_off", 1, topic=Topic.STATUS),))
     assert follower(off).note == ""
     assert old_labels(follower(off)) == []
     stopped = follower(off, replace(pushed, report=replace(pushed.report, stopped=state.last_tick)))
-    assert stopped.values[1:] == (CardValue("Uptime", UNKNOWN), CardValue("Last snapshot", UNKNOWN, is_old=True))
+    assert stopped.values[1:] == (
+        CardValue("Uptime", UNKNOWN, priority=4),
+        CardValue("Last snapshot", UNKNOWN, is_old=True, priority=7),
+    )
 
 
 @pytest.mark.parametrize(

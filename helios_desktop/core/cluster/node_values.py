@@ -1,0 +1,358 @@
+"""The table of values displayed for a node, shared by the node cards, the side panel and `status`."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, Generic, TypeVar
+
+from helios_desktop.core.cluster.health.leader import is_reported_stopped
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.rules.adviser import adviser_of
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, latency_text, rough_age_text, size_text
+from helios_desktop.core.model.health import ClusterHealth, MemberHealth
+from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.report import Role
+from helios_protocol.timestamps import NS, EpochNs, format_timestamp
+from helios_protocol.topics import Topic
+
+TURNED_OFF: Final = "Turned off"
+_POLLED_VALID_NS: Final = 35 * NS
+"""A polled value is valid for three periods of the slowest source."""
+
+T = TypeVar("T")
+
+
+class NodeContext:
+    """The data from which a node's values are read.
+
+    Args:
+        node_id: A key of `state.nodes`.
+        state: The cluster state.
+        health: The assessment of `state` at `now_ns`.
+        now_ns: The time up to which ages are counted.
+    """
+
+    def __init__(self, node_id: str, state: ClusterState, health: ClusterHealth, now_ns: EpochNs) -> None:
+        self.state = state
+        self.now_ns = now_ns
+        self.node = state.nodes[node_id]
+        self.member = health.members.get(node_id) or MemberHealth(node_id)
+        self.observer = observers_by_node(state.observers.values()).get(node_id) or ObserverState(node_id)
+        self.report = self.observer.report
+        self.status = None if self.report.status is None else self.report.status.value
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether the node's last reports may no longer be true."""
+        if off_since_ns(self.state, Topic.STATUS) is not None:
+            return self.observer.connection.opened_ns is None or self.report.stopped is not None
+        return self.member.is_lost or self.member.is_unknown or self.node.is_stale
+
+    @property
+    def is_helios(self) -> bool:
+        """Whether the cluster speaks the Helios protocol. etcd reports a different set of values."""
+        return any(observer.capabilities.has_topics for observer in self.state.observers.values())
+
+
+@dataclass(frozen=True)
+class NodeValue(Generic[T]):
+    """The definition of one displayed value.
+
+    Attributes:
+        label: The value's name.
+        read: Returns the value, or None if it is unknown.
+        format: Formats a known value.
+        topic: The subscription that delivers the value, if any.
+        priority: Puts the value on the cards. Narrow cards drop the highest numbers first.
+        short_label: Replaces `label` on the cards.
+        is_on_card: Limits a value with a `priority` to the nodes that can report it.
+        is_stale: Returns whether the value may no longer be true.
+        note: Explains a value that the node does not report itself.
+    """
+
+    label: str
+    read: Callable[[NodeContext], T | None]
+    format: Callable[[T], str] = str
+    topic: Topic | None = None
+    priority: int | None = None
+    short_label: str = ""
+    is_on_card: Callable[[NodeContext], bool] = lambda _context: True
+    is_stale: Callable[[NodeContext], bool] = lambda context: context.is_stale
+    note: str = ""
+
+    def is_off(self, context: NodeContext) -> bool:
+        """Return whether the user has unsubscribed from the value's topic."""
+        return self.topic is not None and off_since_ns(context.state, self.topic) is not None
+
+    def text(self, context: NodeContext) -> str:
+        """Return the formatted value, `UNKNOWN` or `TURNED_OFF`."""
+        if self.is_off(context):
+            return TURNED_OFF
+        value = self.read(context)
+        return UNKNOWN if value is None else self.format(value)
+
+    def current(self, context: NodeContext) -> T | None:
+        """Return the value, or None if it is unknown or stale."""
+        return None if self.is_stale(context) else self.read(context)
+
+
+# Replication
+
+
+def reported_role(observer: ObserverState) -> str:
+    """Return the role that the observer's node last reported, such as `Follower`; "" if it is unknown."""
+    role = observer.report.role
+    if role is None or role.value is Role.UNKNOWN:
+        return observer.report.other_role
+    return observer.capabilities.role_text(role.value).capitalize()
+
+
+def _lag(context: NodeContext) -> int | None:
+    """Return how many committed entries the node lacks or, as the leader, has not applied."""
+    status = context.status
+    if status is None:
+        return context.node.lag
+    role = status.role if context.member.is_unknown else context.member.role
+    return status.unapplied if role is Role.LEADER else context.node.lag
+
+
+def _is_lag_stale(context: NodeContext) -> bool:
+    lag_ns = context.node.lag_ns
+    if lag_ns is None or context.member.is_lost or context.member.is_unknown:
+        return context.is_stale
+    # The leader can report a follower's lag even if the follower's own status is stale.
+    return context.now_ns - lag_ns > context.observer.stale_after_ns
+
+
+def _uncommitted_entries(context: NodeContext) -> int | None:
+    status = context.status
+    if status is None or status.role is not Role.LEADER:
+        return None
+    if status.log_end is None or status.commit_index is None or status.has_log_restarted:
+        return None
+    return status.uncommitted
+
+
+def _median_latency_ms(context: NodeContext) -> float | None:
+    """Return the median round trip, or the mean if the server reports no percentiles."""
+    latency = context.node.latency
+    if latency is None:
+        return None
+    return latency.avg_value_ms if latency.p50_value_ms is None else latency.p50_value_ms
+
+
+def _p99_latency_ms(context: NodeContext) -> float | None:
+    return None if context.node.latency is None else context.node.latency.p99_value_ms
+
+
+# Uptime
+
+
+def _uptime_ns(context: NodeContext) -> int | None:
+    """Return the uptime, extrapolated from the last report unless that is overdue."""
+    # A partitioned node still runs and reports, whereas a silent one may be dead.
+    is_silent = context.is_stale and (context.node.is_stale or is_state_old(context.state, context.now_ns))
+    if is_silent or context.member.is_stopped or is_reported_stopped(context.observer):
+        return None
+
+    # `node.uptime_ns` can still be from the previous report, and would not match `report.at_ns`.
+    report = context.report.uptime
+    if report is None or report.value.current_ns is None or context.node.uptime_ns is None:
+        return None
+    if _is_uptime_overdue(context):
+        return report.value.current_ns
+    return report.value.current_ns + max(0, context.now_ns - report.at_ns)
+
+
+def _is_uptime_overdue(context: NodeContext) -> bool:
+    # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
+    capabilities = context.observer.capabilities
+    report = context.report.uptime
+    if report is None or (capabilities.has_topics and capabilities.pushes_changes):
+        return False
+    return context.now_ns - report.at_ns > _POLLED_VALID_NS
+
+
+def _total_uptime_ns(context: NodeContext) -> int | None:
+    return None if context.report.uptime is None else context.report.uptime.value.total_ns
+
+
+def _sessions(context: NodeContext) -> int | None:
+    return None if context.report.uptime is None else context.report.uptime.value.total_sessions
+
+
+# Snapshots
+
+
+def _snapshot_age(context: NodeContext) -> str | None:
+    """Return the last snapshot's age, or its index if the age is unknown."""
+    report = context.report.snapshot
+    if report is None:
+        return None
+    snapshot = report.value
+    if snapshot.index is None:
+        return "none yet"
+
+    elapsed_ns = context.now_ns - report.at_ns
+    if snapshot.statistics is not None:
+        age_ms = snapshot.statistics.latest_snapshot_age_ms
+        if age_ms is not None:
+            return f"{rough_age_text(elapsed_ns + age_ms * 1_000_000)} ago"
+    elif report.observation.kind is Kind.FRAME:
+        # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
+        steady_ns = context.observer.freshness.steady_ns
+        if snapshot.size_bytes is not None or (steady_ns and report.at_ns > steady_ns):
+            return f"{rough_age_text(elapsed_ns)} ago"
+    return f"index {count_text(snapshot.index)}"
+
+
+def _snapshot_position(context: NodeContext) -> str | None:
+    report = context.report.snapshot
+    if report is None or report.value.index is None:
+        return None
+
+    snapshot = report.value
+    details = []
+    if snapshot.term is not None:
+        details.append(f"term {snapshot.term}")
+    if snapshot.size_bytes is not None:
+        details.append(size_text(snapshot.size_bytes))
+    index = count_text(snapshot.index)
+    return f"{index} ({', '.join(details)})" if details else index
+
+
+# etcd
+
+
+def _database_bytes(context: NodeContext) -> int | None:
+    measurements = context.report.measurements
+    return measurements[-1].size_bytes if measurements else None
+
+
+def _has_etcd_metrics(context: NodeContext) -> bool:
+    return context.report.measured is not None and _database_bytes(context) is not None
+
+
+def _are_metrics_stale(context: NodeContext) -> bool:
+    measured = context.report.measured
+    return context.is_stale or measured is None or context.now_ns - measured.received_ns > _POLLED_VALID_NS
+
+
+def _database_quota(context: NodeContext) -> str | None:
+    measurements = context.report.measurements
+    if not measurements or not measurements[-1].quota_bytes:
+        return None
+    quota = size_text(measurements[-1].quota_bytes)
+    forecast = adviser_of(context.state.observers.values()).forecast(context.report)
+    return f"{quota}, {forecast}" if forecast else quota
+
+
+def _version(context: NodeContext) -> str | None:
+    return None if context.status is None else context.status.version or None
+
+
+def _certificate_expiry(context: NodeContext) -> str | None:
+    certificate = context.report.certificate
+    return None if certificate is None else format_timestamp(certificate.value.expires_s * NS)[:10]
+
+
+def _disk_p99_ms(operation: str, context: NodeContext) -> float | None:
+    for measurement in reversed(context.report.measurements):
+        for writes in measurement.writes:
+            if writes.name == operation:
+                return writes.stats.p99_value_ms
+    return None
+
+
+TERM: Final = NodeValue("Term", lambda context: context.node.term, count_text, Topic.STATUS, priority=0)
+COMMIT_INDEX: Final = NodeValue(
+    "Commit index",
+    read=lambda context: context.node.commit_index,
+    format=count_text,
+    topic=Topic.STATUS,
+    priority=2,
+    short_label="Commit",
+)
+LAG: Final = NodeValue(
+    "Lag",
+    read=_lag,
+    format=count_text,
+    topic=Topic.STATUS,
+    priority=1,
+    is_stale=_is_lag_stale,
+    note="Helios Desktop computes the lag, in committed entries.",
+)
+LATENCY: Final = NodeValue(
+    "Latency, p50",
+    read=_median_latency_ms,
+    format=latency_text,
+    topic=Topic.LATENCY,
+    is_stale=lambda context: context.member.is_lost,
+    note="Latency is the round trip from the leader.",
+)
+
+NODE_VALUES: Final[tuple[NodeValue[Any], ...]] = (
+    NodeValue("Role", lambda context: reported_role(context.observer) or None),
+    TERM,
+    COMMIT_INDEX,
+    NodeValue(
+        "Last applied",
+        read=lambda context: context.node.last_applied,
+        format=count_text,
+        topic=Topic.STATUS,
+        priority=3,
+        short_label="Applied",
+    ),
+    NodeValue(
+        "Writes waiting",
+        read=_uncommitted_entries,
+        format=count_text,
+        topic=Topic.STATUS,
+        note="Writes waiting are the leader's uncommitted entries.",
+    ),
+    LAG,
+    LATENCY,
+    NodeValue("Latency, p99", _p99_latency_ms, latency_text, Topic.LATENCY),
+    NodeValue(
+        "Uptime",
+        read=_uptime_ns,
+        format=rough_age_text,
+        topic=Topic.UPTIME,
+        priority=4,
+        is_on_card=lambda context: context.is_helios or _has_etcd_metrics(context),
+        is_stale=_is_uptime_overdue,
+    ),
+    NodeValue("Total uptime", _total_uptime_ns, age_text, Topic.UPTIME),
+    NodeValue("Sessions", _sessions, count_text, Topic.UPTIME),
+    NodeValue(
+        "Last snapshot", _snapshot_age, topic=Topic.SNAPSHOT, priority=7, is_on_card=lambda context: context.is_helios
+    ),
+    NodeValue("Snapshot at", _snapshot_position, topic=Topic.SNAPSHOT),
+    NodeValue(
+        "Version",
+        read=_version,
+        priority=5,
+        is_on_card=lambda context: _version(context) is not None and not _has_etcd_metrics(context),
+    ),
+    NodeValue("Certificate until", _certificate_expiry),
+    NodeValue(
+        "Database", _database_bytes, size_text, priority=6, is_on_card=_has_etcd_metrics, is_stale=_are_metrics_stale
+    ),
+    NodeValue("Database quota", _database_quota),
+)
+"""All values with a fixed label, in display order."""
+
+
+def disk_values(state: ClusterState) -> list[NodeValue[float]]:
+    """Return a p99 latency value for each disk operation that the members measure."""
+    operations = dict.fromkeys(
+        writes.name
+        for observer in state.observers.values()
+        for measurement in observer.report.measurements
+        for writes in measurement.writes
+    )
+    return [
+        NodeValue(f"{name[:1].upper()}{name[1:]}, p99", partial(_disk_p99_ms, name), latency_text)
+        for name in operations
+    ]
