@@ -12,7 +12,7 @@ help:
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-10s%s\n", $$1, $$2 }' Makefile
 	@echo "The lab and the other tools: $(BIN)/python -m tests.tools --help"
 
-demo: ## open the app on a local demo cluster; without a display, print an overview
+demo: ## open the app on a local demo cluster; without a display, run a short tour
 	@packaging/make-venv.sh demo $(VENV)
 	@echo "Starting the demo …"
 	@$(BIN)/python -m helios_desktop --demo --or-terminal

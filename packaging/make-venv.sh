@@ -1,8 +1,8 @@
 #!/bin/sh
 # make-venv.sh PURPOSE FOLDER LOCK: adds to a virtual environment what it lacks for a purpose. Called by the Makefile.
 #   server  both programs with the etcd, nats and uvloop extras, but without Qt
-#   demo    the app with the etcd extra; with Qt only if a window can be shown
-#   cluster the same, and the Raft library of the example
+#   demo    the app with the etcd extra; with Qt if its system libraries are available
+#   cluster the same, but with Qt only if there is a display, and the Raft library of the example
 #   test    the app, and what the quick tests need
 #   check   all of LOCK, of which the other packages are a part
 # Prints one message per problem; everything else goes to build/setup.log.

@@ -15,6 +15,9 @@ class ExitCode(IntEnum):
     CREDENTIALS_REFUSED = 4
     NOT_ADMIN = 5
     NO_STATUS = 6
+    DEGRADED = 10
+    CRITICAL = 11
+    HEALTH_UNKNOWN = 12
     INTERRUPTED = 130
     TERMINATED = 143
 
@@ -27,6 +30,9 @@ MEANINGS: Final = {
     ExitCode.CREDENTIALS_REFUSED: "login failed: wrong username, password or token",
     ExitCode.NOT_ADMIN: "admin role required",
     ExitCode.NO_STATUS: "connected, but no valid status received",
+    ExitCode.DEGRADED: "status: the cluster is degraded",
+    ExitCode.CRITICAL: "status: the cluster is in a critical state",
+    ExitCode.HEALTH_UNKNOWN: "status: the cluster's health is unknown",
     ExitCode.INTERRUPTED: "Ctrl-C",
     ExitCode.TERMINATED: "SIGTERM or SIGHUP",
 }

@@ -137,9 +137,14 @@ class Watch:
         """Whether the watch has started during an outage, and found nothing that the user must fix."""
         return self._first_connection.outage is not None and self._first_connection.failure is None
 
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the result has been decided."""
+        return self._result.done()
+
     def stop(self, result: CommandResult) -> None:
         """Stop with this result, unless the watch is stopping already."""
-        if not self._result.done():
+        if not self.is_stopping:
             self._result.set_result(result)
 
     async def run(self, for_s: float | None, *listeners: Listener) -> CommandResult:

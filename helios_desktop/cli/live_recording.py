@@ -9,6 +9,7 @@ from typing import Final, TextIO
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import LiveCluster, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.retention import RetentionLimits
@@ -64,6 +65,27 @@ class RecordingResult:
         return " ".join(sentences)
 
 
+async def create_recording(path: Path, config: ClusterConfig, now_ns: int, hint: str) -> JournalAppender:
+    """Create a recording without retention limits, and return its open appender.
+
+    Raises:
+        CommandError: The file cannot be written. The message ends with `hint`.
+    """
+    appender = JournalAppender(path, describe_run(config, now_ns), limits=lambda: _NO_LIMITS)
+    match await appender.open():
+        case Opening.BUSY:
+            raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")
+        case Opening.FAILED:
+            problem = appender.status.problem
+            await appender.close()
+            remove(path)
+            remove_lock(path)
+            advice = hint if is_supported() else UnsupportedSqliteError.ADVICE
+            raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
+        case Opening.RECORDING:
+            return appender
+
+
 async def record_live(
     cluster: LiveCluster, path: Path, *, for_s: float | None, hint: str, err: TextIO, is_patient: bool = False
 ) -> RecordingResult:
@@ -83,20 +105,7 @@ async def record_live(
     Raises:
         CommandError: The file cannot be written, or the first connection fails. No new file is left.
     """
-    appender = JournalAppender(path, describe_run(cluster.config, cluster.now_ns()), limits=lambda: _NO_LIMITS)
-    match await appender.open():
-        case Opening.BUSY:
-            raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")
-        case Opening.FAILED:
-            problem = appender.status.problem
-            await appender.close()
-            remove(path)
-            remove_lock(path)
-            advice = hint if is_supported() else UnsupportedSqliteError.ADVICE
-            raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
-        case Opening.RECORDING:
-            pass
-
+    appender = await create_recording(path, cluster.config, cluster.now_ns(), hint)
     monitor = cluster.make_monitor(appender)
     progress = _RecordingProgress(appender, cluster.now_ns, err)
     duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"

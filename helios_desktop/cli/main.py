@@ -32,6 +32,7 @@ COMMANDS: Final = {
     "info": "Show what a recording contains.",
     "record": "Record a cluster.",
     "report": "Save an incident report.",
+    "status": "Print a cluster's health and exit.",
     "tail": "Print events in the terminal.",
     "trim": "Save part of a recording.",
 }

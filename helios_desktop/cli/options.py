@@ -29,6 +29,7 @@ _SECTIONS: Final = {
 }
 """`--help` groups the options into these sections. The first has all others, which are the command's own."""
 _OF_CONNECTIONS: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)
+_HEALTH_CODES: Final = range(ExitCode.DEGRADED, ExitCode.HEALTH_UNKNOWN + 1)
 
 
 class EtcdOption(click.Option):
@@ -56,7 +57,9 @@ class SectionedCommand(click.Command):
                     formatter.write_dl(listed)
 
 
-def command(name: str, *, without: Container[str] = ()) -> Callable[[Callback], click.Command]:
+def command(
+    name: str, *, without: Container[str] = (), reports_health: bool = False
+) -> Callable[[Callback], click.Command]:
     """Declare a command like `click.command`, and add `--log-level` and the exit codes that it can have.
 
     The function can be a coroutine function. It returns the exit code, or raises `CommandError` or `click.UsageError`.
@@ -64,14 +67,16 @@ def command(name: str, *, without: Container[str] = ()) -> Callable[[Callback], 
     Args:
         name: The word on the command line.
         without: The titles of the sections of shared options that the help leaves out.
+        reports_health: Whether the exit code can be the cluster's health.
     """
 
     def declare(callback: Callback) -> click.Command:
         declared = click.command(name, SectionedCommand)(callback)
         connects = any(_section_of(option) == "Login" for option in declared.params)
-        codes = (
-            f"{code.value:>5}  {text}" for code, text in MEANINGS.items() if connects or code not in _OF_CONNECTIONS
-        )
+        unused_codes = set() if connects else set(_OF_CONNECTIONS)
+        if not reports_health:
+            unused_codes.update(_HEALTH_CODES)
+        codes = (f"{code.value:>5}  {text}" for code, text in MEANINGS.items() if code not in unused_codes)
         declared.epilog = "\n".join(("\b", "Exit codes:", *codes))
         for option in declared.params:
             if isinstance(option, click.Option) and _section_of(option) in without:

@@ -24,7 +24,7 @@ from helios_protocol.names import name_order
 MAX_INCIDENTS: Final = 10
 
 
-async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: TextIO, err: TextIO) -> int:
+async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
     """Run `monitor`, and write the status of the cluster. Returns the exit code.
 
     There is a new paragraph if the headline, the verdict on writes, a member or an incident changes.
@@ -57,7 +57,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
 
         return listener
 
-    return await print_live(monitor, make_listener, for_s, out=out, err=err)
+    return await print_live(monitor, make_listener, None, out=out, err=err)
 
 
 def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -> None:

@@ -14,7 +14,8 @@ from helios_protocol.json_codec import decode_as, encode
 from helios_protocol.messages import Malformed
 from helios_system.sockets import client_socket
 
-FAULT_TIMEOUT_S: Final = 5.0
+FAULT_TIMEOUT_S: Final = 60.0
+"""The gateway runs in this process, so only an overloaded machine can delay it."""
 
 
 @dataclass

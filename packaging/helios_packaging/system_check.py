@@ -19,7 +19,8 @@ def main(purpose: str) -> str | None:
     """Check the system for `server`, `demo`, `test`, `check` or `package`. Return the error, or None."""
     if platform := {"test": "offscreen", "check": "offscreen", "package": "xcb"}.get(purpose):
         os.environ["QT_QPA_PLATFORM"] = platform
-    wants_qt = purpose != "server" and has_display()
+    # Without a display, the demo renders a screenshot offscreen.
+    wants_qt = purpose == "demo" or (purpose != "server" and has_display())
 
     def missing() -> tuple[list[str], list[str]]:
         invalidate_caches()
@@ -36,8 +37,6 @@ def main(purpose: str) -> str | None:
     # PyInstaller only warns about libraries that it cannot find, and the window of the packages would not start.
     if venv or (qt and purpose == "package"):
         return f"System packages are missing. Install them, then run make again:\n  {command}"
-    if qt and purpose == "demo":
-        _say(f"Qt's system libraries are missing, so the demo runs in this terminal. For the window:\n  {command}")
     if wants_qt and not qt:
         sys.stdout.write("qt\n")
     return None

@@ -151,30 +151,36 @@ def test_tail_works_without_a_home_directory_and_passwd_entry(tmp_path: Path, ho
     assert "Leader" in done.stdout
 
 
-SHORT_DEMO = """
-import sys
-from helios_desktop.cli.main import main
-from helios_desktop.cli.commands import window
-window.WITHOUT_TERMINAL_S = float(sys.argv[1])
-sys.exit(main(["--demo", "--or-terminal"]))
-"""
+TOUR = ["--demo", "--or-terminal"]
 
 
+@pytest.mark.slow
+@needs_qt
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
-def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path: Path) -> None:
-    code, out, _err = given_time(
-        lambda seconds: run(["-c", SHORT_DEMO, f"{seconds:g}"], {}, tmp_path), lambda done: "★ leader" in done[1], 3
-    )
-    assert code == 0
-    assert "★ leader" in out
-    assert "pong" not in out
+def test_tour_saves_screenshot(tmp_path: Path) -> None:
+    code, out, err = run(["-m", "helios_desktop", *TOUR], {}, tmp_path)
+
+    assert code == 0, err
+    assert out.startswith("No display found")
+    assert out.endswith("Screenshot: build/demo/window.png\n")
+    assert (tmp_path / "build/demo/window.png").read_bytes().startswith(b"\x89PNG")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt needs no system libraries")
+def test_tour_names_missing_library(tmp_path: Path) -> None:
+    code, out, err = run(["-c", WITH_LIBRARIES, "libGL.so.1", *TOUR], {}, tmp_path)
+
+    assert code == 0, err
+    assert "Screenshot: skipped. The window needs system libraries that are missing: libGL.so.1." in out
+    assert (tmp_path / "build/demo/timeline.csv").exists()
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_demo_in_terminal_runs_until_ctrl_c(tmp_path: Path) -> None:
     controller, device = os.openpty()
-    command = [sys.executable, "-c", SHORT_DEMO, "0"]
+    command = [sys.executable, "-m", "helios_desktop", "--demo"]
     with (
         os.fdopen(controller, encoding="utf-8") as screen,
         subprocess.Popen(command, stdout=device, env={"HOME": str(tmp_path)}) as process,

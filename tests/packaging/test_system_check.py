@@ -39,13 +39,29 @@ def test_venv_and_libraries_are_named_in_one_command(monkeypatch: pytest.MonkeyP
 @pytest.mark.parametrize(
     ("manager", "packages"), [("dnf", "libglvnd-glx xcb-util-cursor"), ("pacman", "libglvnd xcb-util-cursor")]
 )
-def test_demo_continues_without_qt(capsys: pytest.CaptureFixture[str], manager: str, packages: str) -> None:
+def test_install_command_fits_distribution(manager: str, packages: str) -> None:
     add_manager(manager)
+
+    error = str(system_check.main("package"))
+
+    assert f"sudo {manager} " in error
+    assert error.endswith(packages)
+
+
+def test_demo_continues_without_qt(capsys: pytest.CaptureFixture[str]) -> None:
     assert system_check.main("demo") is None
-    out, err = capsys.readouterr()
-    assert out == ""
-    assert (f"sudo {manager} " in err) is True
-    assert err.endswith(f"{packages}\n") is True
+    assert capsys.readouterr().out == ""
+
+
+def test_headless_demo_gets_qt(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    add_manager("apt-get")
+    monkeypatch.setenv("DISPLAY", "")
+    monkeypatch.setattr(os, "geteuid", lambda: 0)
+
+    assert system_check.main("demo") is None
+
+    assert capsys.readouterr().out == "qt\n"
+    assert Path("installed").read_text("utf-8").endswith("--no-install-recommends libgl1\n")
 
 
 def test_root_installs_what_is_missing(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -58,7 +74,7 @@ def test_root_installs_what_is_missing(capsys: pytest.CaptureFixture[str], monke
     )
 
 
-@pytest.mark.parametrize(("purpose", "display"), [("demo", ""), ("server", ":0")])
+@pytest.mark.parametrize(("purpose", "display"), [("cluster", ""), ("server", ":0")])
 def test_qt_is_not_mentioned_if_there_will_be_no_window(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, purpose: str, display: str
 ) -> None:

@@ -17,7 +17,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
-from helios_desktop.cli.output import ProgressLine
+from helios_desktop.cli.output import ProgressLine, write_all
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.sources.registry import SOURCES
@@ -31,8 +31,6 @@ from helios_desktop.core.system.system_libraries import (
 from helios_desktop.core.system.version import PROGRAM, version_line
 from helios_desktop.qt import load_qt
 
-WITHOUT_TERMINAL_S: Final = 30.0
-"""Time limit for `--or-terminal` when stdout is not a terminal, so that an unattended `make demo` exits."""
 _SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
 _MAX_SIDE: Final = 16_384
 _DEFAULT_SIZE: Final = (1280, 800)
@@ -103,22 +101,25 @@ def command(
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
 
     is_offscreen = screenshot is not None
-    for_s = WITHOUT_TERMINAL_S if or_terminal and not sys.stdout.isatty() else None
+    offers_tour = or_terminal and source.cluster.is_demo and not is_offscreen
+    if offers_tour and not has_display():
+        return _run_tour(source, "No display found, so this is a text tour. For the GUI, run “make demo” on a desktop.")
     if not is_offscreen and not has_display():
-        return _without_display(source, for_s)
+        return _without_display(source)
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
 
     can_use_terminal = source.is_given and not is_offscreen
-    # `make demo` has already said why Qt is missing, and the package for servers never has it, even with `ssh -X`.
-    may_lack_qt = or_terminal or getattr(sys, "frozen", False)
-    if can_use_terminal and may_lack_qt and find_spec("PySide6") is None:
-        return _show_in_terminal(source, for_s)
+    # The package for servers never has Qt, even with `ssh -X`.
+    if can_use_terminal and getattr(sys, "frozen", False) and find_spec("PySide6") is None:
+        return _show_in_terminal(source)
     if problem := _why_no_window():
+        if offers_tour:
+            return _run_tour(source, f"The GUI cannot open, so this is a text tour. {_qt_library_problem() or problem}")
         if not can_use_terminal:
             raise CommandError(ExitCode.FAILURE, problem)
         click.echo(f"{PROGRAM}: {problem}", err=True)
-        return _show_in_terminal(source, for_s)
+        return _show_in_terminal(source)
 
     from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
@@ -146,18 +147,28 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     return matches[0] if matches else ""
 
 
-def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any, Any, int]:
+async def _run_tour(source: GivenSource, introduction: str) -> int:
+    write_all(sys.stdout, [introduction])
+    from helios_desktop.cli.tour import run_tour  # noqa: PLC0415 - it loads numpy, which would delay --help
+
+    os.environ["QT_QPA_PLATFORM"] = "offscreen"
+    # `make demo` skips Qt if its libraries are missing, so they are the root cause.
+    qt_problem = _qt_library_problem() or _qt_package_problem()
+    return await run_tour(source.demo, qt_problem=qt_problem, out=sys.stdout, err=sys.stderr)
+
+
+def _without_display(source: GivenSource) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
     if not source.is_given:
         advice = f"To watch a cluster in this terminal, specify it, or try “{PROGRAM} --demo”."
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. {advice}")
-    return _show_in_terminal(source, for_s)
+    return _show_in_terminal(source)
 
 
-async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
-    """Print a recording's incidents, or a live cluster's overview for `for_s` seconds (None for no limit)."""
+async def _show_in_terminal(source: GivenSource) -> int:
+    """Print a recording's incidents, or a live cluster's overview until Ctrl-C."""
     if source.recording is not None:
         return await _print_incidents(source.recording, reanalyzes=source.reanalyzes)
 
@@ -171,7 +182,7 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
     async with open_cluster(source) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()
-        return await show_overview(monitor, for_s, out=sys.stdout, err=sys.stderr)
+        return await show_overview(monitor, out=sys.stdout, err=sys.stderr)
 
 
 async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
@@ -197,15 +208,26 @@ def load_window() -> None:
             gc.enable()
 
 
+def _qt_package_problem() -> str:
+    if find_spec("PySide6") is not None:
+        return ""
+    if getattr(sys, "frozen", False):
+        return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
+    return f"The window needs Qt, which is not installed. {HOW_TO_GET_QT}"
+
+
+def _qt_library_problem() -> str:
+    missing = missing_libraries()
+    if not missing:
+        return ""
+    message = f"The window needs system libraries that are missing: {', '.join(missing)}."
+    return f"{message} To install them: {install_command(missing.values())}"
+
+
 def _why_no_window() -> str:
     """Return why no window can be opened, and what helps; "" if one can. Qt would abort, or not name the cause."""
-    if find_spec("PySide6") is None:
-        if getattr(sys, "frozen", False):
-            return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
-        return f"The window needs Qt, which is not installed. {HOW_TO_GET_QT}"
-    if missing := missing_libraries():
-        message = f"The window needs system libraries that are missing: {', '.join(missing)}."
-        return f"{message} To install them: {install_command(missing.values())}"
+    if problem := _qt_package_problem() or _qt_library_problem():
+        return problem
     if problem := display_problem():
         return f"{problem} Check that it is running."
     try:

@@ -213,7 +213,7 @@ def failure_message(observer: ObserverState) -> FailureMessage:
 
 def _no_connection() -> ConnectionFailure:
     return ConnectionFailure(
-        FailureKind.CANNOT_CONNECT, "No connection within this time. Use a longer --for, or check the address."
+        FailureKind.CANNOT_CONNECT, "No connection within this time. Check the address, or allow more time."
     )
 
 

@@ -51,6 +51,7 @@ from helios_system.tasks import Tasks, uninterrupted
 
 SESSION_FILE: Final = "last_open.json"
 """The session file is next to the folder of the journals."""
+_LOAD_TIMEOUT_S: Final = 60.0
 
 
 class StartError(Exception):
@@ -197,6 +198,7 @@ async def _show(start: StartOptions, host: WindowHost, session: SessionRestore) 
 
     if start.screenshot is not None:
         await asyncio.sleep(start.screenshot.after_s)
+        await _wait_until_loaded(window)
         _save_picture(window, start.screenshot.path)
         return
 
@@ -302,6 +304,17 @@ async def _open_forwarded_cluster(source: SourceOptions, program: Program, host:
 
 async def _leave_empty(_question: Question) -> str:
     return ""
+
+
+async def _wait_until_loaded(window: MainWindow) -> None:
+    """Wait for the panels' background reads, which can outlast `Screenshot.after_s` on a busy machine."""
+    panels = window.panels
+    deadline_s = time.monotonic() + _LOAD_TIMEOUT_S
+    while time.monotonic() < deadline_s:
+        window.pacer.refresh()
+        if not (window.view.is_loading or panels.charts.is_loading or panels.timeline.is_loading):
+            return
+        await asyncio.sleep(0.1)
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:

@@ -1,0 +1,119 @@
+"""A cluster's health summary, node table and readiness, for `status` and the demo tour."""
+
+from typing import Any, Final, NamedTuple
+
+from helios_desktop.core.cluster.health.nodes import with_latest_figures
+from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.node_values import COMMIT_INDEX, LAG, LATENCY, TERM, NodeContext, NodeValue
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.formatting import UNKNOWN, count_text
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.system.terminal import escaped_line
+from helios_protocol.names import sorted_names
+from helios_protocol.timestamps import format_timestamp
+
+_COLUMNS: Final[dict[str, NodeValue[Any]]] = {
+    "term": TERM,
+    "commit_index": COMMIT_INDEX,
+    "lag": LAG,
+    "latency_ms": LATENCY,
+}
+"""The node table's value columns, by JSON key."""
+
+
+class Blocker(NamedTuple):
+    """A reason why it is not safe to restart a node, and the health level that it implies."""
+
+    level: Health
+    text: str
+
+
+class ClusterStatus:
+    """A snapshot of a live cluster. Stale node values count as unknown.
+
+    Attributes:
+        health: The cluster's health.
+        nodes: The members, sorted by name.
+    """
+
+    def __init__(self, state: ClusterState) -> None:
+        self._state = with_latest_figures(state)
+        self.health = state.health
+        self.nodes = [
+            NodeContext(name, self._state, self.health, state.now_ns) for name in sorted_names(self._state.nodes)
+        ]
+
+    @property
+    def silent_addresses(self) -> list[str]:
+        """The addresses without a current status."""
+        return [observer.name for observer in self._state.active_observers if not _is_reporting(observer)]
+
+    @property
+    def is_conclusive(self) -> bool:
+        """Whether a new monitor has seen enough. An outage can look degraded or unknown at first."""
+        if self.health.level is Health.CRITICAL:
+            return True
+        sees_no_fault = self.health.level is Health.HEALTHY or self.health.is_partial
+        return sees_no_fault and not self.silent_addresses
+
+    def blockers(self) -> list[Blocker]:
+        """Return why the cluster is not ready for the next step of a rolling restart, most important first."""
+        blockers = []
+        if self.health.level is not Health.HEALTHY:
+            blockers.append(Blocker(self.health.level, f"The cluster's health is {self.health.level}."))
+
+        lags = {context.node.id: LAG.current(context) for context in self.nodes if not context.member.is_lost}
+        for name, lag in lags.items():
+            if lag is not None and lag >= HIGH_LAG:
+                blockers.append(Blocker(Health.DEGRADED, f"{name} is {count_text(lag)} entries behind."))
+
+        if addresses := self.silent_addresses:
+            blockers.append(Blocker(Health.UNKNOWN, f"No status from {names_text(addresses)}."))
+
+        if unknown_nodes := [name for name, lag in lags.items() if lag is None]:
+            text = f"The lag of {names_text(unknown_nodes)} is unknown."
+            if len(self._state.active_observers) < len(self.nodes):
+                text += " Pass the address of every node."
+            blockers.append(Blocker(Health.UNKNOWN, text))
+        return blockers
+
+    def lines(self) -> list[str]:
+        """Return the health summary and the node table, without control characters."""
+        summary = filter(None, (self.health.headline, self.health.detail, self.health.blind_spot))
+        header = ["Node", "Role", *(value.label for value in _COLUMNS.values())]
+        rows = [header, *map(_row, self.nodes)]
+        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+        table = ["  " + "  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+        return [*map(escaped_line, summary), "", *table]
+
+    def record(self) -> dict[str, object]:
+        """Return the object for `status --json`. Its keys are documented in docs/how-to/status.md."""
+        return {
+            "time": format_timestamp(self._state.now_ns),
+            "health": self.health.level,
+            "headline": self.health.headline,
+            "detail": self.health.detail,
+            "writes": self.health.writes,
+            "leader": self.health.leader,
+            "term": self.health.term,
+            "ready": not self.blockers(),
+            "nodes": [_node_record(context) for context in self.nodes],
+        }
+
+
+def _is_reporting(observer: ObserverState) -> bool:
+    return observer.report.status is not None and not observer.freshness.is_stale and not observer.is_down
+
+
+def _row(context: NodeContext) -> list[str]:
+    member = context.member
+    role = member.lost_text if member.is_lost else context.state.role_word(member)
+    values = (UNKNOWN if value.is_stale(context) else value.text(context) for value in _COLUMNS.values())
+    return [escaped_line(member.id), escaped_line(role), *values]
+
+
+def _node_record(context: NodeContext) -> dict[str, object]:
+    member = context.member
+    values = {key: value.current(context) for key, value in _COLUMNS.items()}
+    return {"id": member.id, "role": member.other_role or member.role, "reachability": member.reachability, **values}
