@@ -231,7 +231,7 @@ def _database_bytes(context: NodeContext) -> int | None:
 
 
 def _has_etcd_metrics(context: NodeContext) -> bool:
-    return context.report.measured is not None and _database_bytes(context) is not None
+    return not context.is_helios and context.report.measured is not None and _database_bytes(context) is not None
 
 
 def _are_metrics_stale(context: NodeContext) -> bool:
