@@ -82,10 +82,12 @@ class HttpClient:
             self._loopback_only = open_session(resolver=_LoopbackResolver(), socket_factory=_loopback_socket)
 
     async def close(self) -> None:
-        """Close all connections."""
-        await self._anywhere.close()
-        if self._loopback_only is not None:
-            await self._loopback_only.close()
+        """Close all connections, even if this task is cancelled meanwhile."""
+        try:
+            await self._anywhere.close()
+        finally:
+            if self._loopback_only is not None:
+                await self._loopback_only.close()
 
     @asynccontextmanager
     async def request(
