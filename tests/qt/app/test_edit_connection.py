@@ -484,13 +484,13 @@ async def test_mute_survives_another_address_and_a_restart(start: Start, last: S
             await until(window.panels.header.unmute.isVisible)
 
 
-def form_cluster(servers: Sequence[GuideServer], term: int) -> None:
-    """Make these servers the members, with the last one as their leader."""
+def form_cluster(servers: Sequence[GuideServer], leader: GuideServer, term: int) -> None:
+    """Make these servers the members."""
     nodes = [server.status["node_id"] for server in servers]
     for node, server in zip(nodes, servers, strict=True):
         peers = [other for other in nodes if other != node]
-        server.status.update(state="Follower", leader=nodes[-1], term=term, peers=peers)
-    servers[-1].status["state"] = "Leader"
+        server.status.update(state="Follower", leader=leader.status["node_id"], term=term, peers=peers)
+    leader.status["state"] = "Leader"
 
 
 async def until_healthy(window: MainWindow, servers: Sequence[GuideServer]) -> None:
@@ -506,7 +506,7 @@ async def servers() -> AsyncIterator[list[GuideServer]]:
         gateways = [await stack.enter_async_context(guide_server()) for _ in range(6)]
         for number, gateway in enumerate(gateways, start=1):
             gateway.status["node_id"] = f"node{number}"
-        form_cluster(gateways[:3], term=5)
+        form_cluster(gateways[:3], leader=gateways[2], term=5)
         yield gateways
 
 
@@ -534,16 +534,22 @@ async def test_user_corrects_a_typo_changes_the_password_and_replaces_each_node(
         await until_healthy(window, members)
 
         banner = window.panels.banner
-        for term, new_server in enumerate(servers[3:], start=6):
+        leader = members[-1]
+        term = leader.status["term"]
+        for new_server in servers[3:]:
+            # Only the leader's replacement has an election. Three would count as unstable leadership for a minute.
+            if members[0] is leader:
+                leader = new_server
+                term += 1
             members.append(new_server)
-            form_cluster(members, term)
+            form_cluster(members, leader, term)
             await until(banner.add.isVisible)
             fill(banner.addresses, new_server.url)
             click(banner.add)
             await until_healthy(window, members)
 
             members.pop(0)
-            form_cluster(members, term)
+            form_cluster(members, leader, term)
             await until(banner.drop.isVisible)
             click(banner.drop)
             await until(window.start_page.connect_.isEnabled)
