@@ -6,6 +6,7 @@ import logging
 import re
 import sys
 import tempfile
+import time
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +32,7 @@ from tests.core.alerts.receivers import chat as chat  # noqa: PLC0414 - a fixtur
 from tests.core.alerts.receivers import environment as environment  # noqa: PLC0414 - a fixture
 from tests.support.programs import import_uvloop
 from tests.support.systems import NO_SUCH_FILE, posix_files, posix_shell
+from tests.support.waiting import DEADLINE_S
 
 SINCE_NS = parse_timestamp("2026-12-23T21:20:00Z") or 0
 LOST = Notification("prod-eu", "PROD", "7", Severity.CRITICAL, "No leader.", SINCE_NS)
@@ -121,7 +123,9 @@ async def test_error_messages_do_not_contain_the_url(chat: Chat, url: str) -> No
 async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
     assert await send_test(AlertSettings()) == ()
     settings = AlertSettings(webhook=chat.url, command=python("raise SystemExit(3)"))
+    start_s = time.perf_counter()
     webhook, command = await send_test(settings)
+    assert max(webhook.took_s, command.took_s) <= time.perf_counter() - start_s
     assert webhook.step == AlertChannel.WEBHOOK
     assert webhook.outcome == Outcome.OK
     assert webhook.text == "Delivered to 127.0.0.1."
@@ -129,6 +133,17 @@ async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
     assert command.outcome == Outcome.FAILED
     assert command.text == f"{sys.executable} failed with exit code 3."
     assert "test notification" in str(chat.bodies.get_nowait()["text"])
+
+
+@posix_shell
+async def test_output_after_exit_is_logged(caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(channels, "_LAST_OUTPUT_S", DEADLINE_S)
+    caplog.set_level(logging.INFO, "helios_desktop")
+    background_job = "import subprocess; subprocess.Popen(['/bin/sh', '-c', 'sleep 0.1; echo late'])"
+
+    await result_of_test(AlertSettings(command=python(background_job)))
+
+    assert "printed: late" in caplog.text
 
 
 async def test_command_gets_environment_variables_and_its_output_is_logged_shortened(

@@ -10,7 +10,7 @@ from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.health import ClusterHealth, Writes
+from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
@@ -210,6 +210,14 @@ def test_alert_of_an_earlier_run_seems_over_only_if_its_members_are_back() -> No
     cluster.wait(10, but=("node3",))
     assert seems_over(("incident", "health+"), ["node2"], cluster.driver.state)
     assert not seems_over(("incident", "health+"), ["node2", "node3"], cluster.driver.state)
+
+
+@pytest.mark.parametrize("writes", [Writes.WORKING, Writes.IDLE])
+def test_unknown_health_ends_alert_only_with_writes(writes: Writes) -> None:
+    state = three_live().state
+    state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes))
+
+    assert seems_over(("incident", "health"), [], state) is (writes is Writes.WORKING)
 
 
 def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -> None:

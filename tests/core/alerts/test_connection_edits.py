@@ -381,6 +381,22 @@ def test_carried_alert_waits_for_later_failure() -> None:
 
 
 @pytest.mark.slow
+def test_held_alert_has_latest_description() -> None:
+    async def action(site: Site) -> None:
+        await site.servers["node2"].stop()
+        await site.advance(30)
+        (before,) = site.alerting.all
+
+        await site.edit(addresses=(parse_address("127.0.0.1:1"),))
+        await site.advance(30)
+
+        (after,) = (alert for alert in site.alerting.all if alert.key == before.key)
+        assert after.text.startswith(before.text)
+
+    during_fault(NODE_FAILURE, action)
+
+
+@pytest.mark.slow
 def test_total_outage_survives_disconnect_and_removal() -> None:
     async def action(site: Site) -> None:
         (monitor,) = site.monitors

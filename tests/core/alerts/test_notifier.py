@@ -96,6 +96,17 @@ async def test_notification_that_is_always_rejected_keeps_back_no_other(chat: Ch
             pass
 
 
+async def test_oldest_alert_goes_first_after_recovery(chat: Chat) -> None:
+    chat.responses.append(web.Response(status=503))
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        for node in ("node3", "node2"):
+            cluster.run(20, but=(node,))
+            cluster.run(90)
+        bodies = await delivered(cluster, chat)
+
+    assert [body["summary"][:5] for body in bodies if body["status"] == "resolved"] == ["node3", "node2"]
+
+
 async def test_broken_webhook_does_not_delay_the_command(tmp_path: Path) -> None:
     got = tmp_path / "got"
     command = python("import sys; open(sys.argv[1], 'a').write(sys.stdin.read() + '\\n')", got)
@@ -170,6 +181,33 @@ async def test_what_was_due_is_sent_after_a_restart(chat: Chat, tmp_path: Path) 
         await until(lambda: bool(cluster.notifier.problems))
     async with running(AlertSettings(webhook=chat.url), path) as cluster:
         assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
+
+
+async def test_moved_log_leaves_no_copy(chat: Chat, tmp_path: Path) -> None:
+    old_path = tmp_path / "unsaved.json"
+    new_path = tmp_path / "prod.json"
+    async with running(AlertSettings(webhook=chat.url), old_path) as cluster:
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+        await until(old_path.exists)
+
+        cluster.notifier.move(new_path)
+        await until(new_path.exists)
+
+    assert list(json.loads(new_path.read_text("utf-8"))) == [active["id"]]
+    assert not old_path.exists()
+
+
+async def test_failed_save_is_logged_once(chat: Chat, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    path = tmp_path / "prod.json"
+    path.mkdir()
+    async with running(AlertSettings(webhook=chat.url), path) as cluster:
+        cluster.run(1)
+        await until(lambda: len(cluster.slept_s) >= 3)
+        (problem,) = cluster.notifier.problems
+
+        assert problem.startswith("Cannot store which alerts were sent")
+        assert caplog.text.count(problem) == 1
 
 
 async def test_damaged_log_is_replaced(chat: Chat, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -280,6 +318,17 @@ async def test_mute_lets_only_ends_through_and_the_rest_waits_for_quiet_hours(ch
         cluster.run(1, but=("node3",))
         assert statuses(await delivered(cluster, chat)) == ["active"]
         assert cluster.news[2:] == [("node3", False)]
+
+
+async def test_mute_does_not_repeat_delivered_end(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(90)
+        assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
+
+        cluster.is_muted = True
+
+        assert cluster.notifier.due_count(AlertChannel.WEBHOOK) == 0
 
 
 async def test_alert_that_got_worse_during_a_mute_is_sent_again_at_its_end(chat: Chat) -> None:
