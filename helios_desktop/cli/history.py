@@ -7,7 +7,6 @@ from pathlib import Path
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import looks_like_address, saved_names_text
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.journal.paths import is_set_aside, journal_folder
@@ -54,11 +53,17 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     return history.path if history is not None and history.last_ns else None
 
 
-def history_for_range(name: str, bounds: TimeRange, zone: tzinfo | None) -> Path | None:
+def resolve_history(name: str, zone: tzinfo | None, *, is_required: bool, live_hint: str) -> Path | None:
     """Return `history_of` a cluster, or None if the command should connect instead.
 
+    Args:
+        name: A saved cluster's name, or addresses.
+        zone: The time zone for messages; None means local time.
+        is_required: Whether a missing history is an error.
+        live_hint: The end of that error message, which says how to use the live cluster instead.
+
     Raises:
-        CommandError: The range is in the past of a cluster that has no history, or `history_of` fails.
+        CommandError: The name is unknown, a required history is missing, or `history_of` fails.
     """
     texts, saved_id = _addresses_and_id(name)
     try:
@@ -69,18 +74,10 @@ def history_for_range(name: str, bounds: TimeRange, zone: tzinfo | None) -> Path
     if path is None and not (saved_id or source_of_scheme(name) or looks_like_address(name)):
         with suppress(SavedClusterError):
             raise CommandError(ExitCode.USAGE, f"No saved cluster named “{name}”. {saved_names_text(SavedClusters())}")
-    if path is None and not bounds.is_open:
-        advice = "Check the name. The window records a cluster while it is open; to record from now on, use --for 60."
+    if path is None and is_required:
+        advice = f"Check the name. The window records a cluster while it is open; {live_hint}."
         raise CommandError(ExitCode.FAILURE, f"There is no history of {name} on this machine. {advice}")
     return path
-
-
-def has_history(name: str) -> bool:
-    """Return whether the window has recorded a saved cluster, or these addresses."""
-    from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
-
-    key = histories.parse_key(*_addresses_and_id(name))
-    return histories.find_history(histories.list_histories(journal_folder()), key) is not None
 
 
 def _addresses_and_id(name: str) -> tuple[tuple[str, ...], str]:

@@ -280,8 +280,9 @@ async def print_live(
     out: TextIO,
     err: TextIO,
     on_connected: Callable[[], None] = lambda: None,
+    prints_summary: bool = False,
 ) -> int:
-    """Run `monitor` with a listener that writes lines, and write a summary to `err` at the end.
+    """Run `monitor` with a listener that writes lines. With `prints_summary`, end with message counts on `err`.
 
     Returns the exit code. The command fails if the user must fix something before it can connect, or if there was
     no status within `for_s`.
@@ -291,6 +292,6 @@ async def print_live(
     result = await watch.run(for_s, make_listener(output))
     output.flush()
     print_ending(err, result)
-    if result.error is None and result.reason is not StopReason.OUTPUT_CLOSED:
+    if prints_summary and result.error is None and result.reason is not StopReason.OUTPUT_CLOSED:
         err.write(watch.counters.summary() + "\n")
     return result.code

@@ -15,7 +15,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from helios_desktop.cli.file_arguments import single_recording
-from helios_desktop.cli.history import history_for_range
+from helios_desktop.cli.history import resolve_history
 from helios_desktop.cli.options import Callback, combined, number
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.prompt import prompt_at
@@ -69,14 +69,26 @@ class GivenSource:
         return self.recording is not None or self.cluster.is_given
 
     def with_history(
-        self, bounds: TimeRange, for_s: float | None, zone: tzinfo | None = None
+        self,
+        bounds: TimeRange,
+        for_s: float | None,
+        zone: tzinfo | None = None,
+        *,
+        is_required: bool = False,
+        live_hint: str = "to record from now on, use --for 60",
     ) -> "tuple[GivenSource, TimeRange]":
-        """Replace a cluster with its history, unless `--for` asks for the future. Raises like `history_for_range`.
+        """Replace a cluster with its history, unless `--for` asks for the future. Raises like `resolve_history`.
+
+        A missing history is an error if `is_required` or a time range is given. Its message ends with `live_hint`.
 
         Returns:
             The source and its range. In a history, a time like `12h` counts from now, and not from its end.
         """
-        path = history_for_range(self.cluster.name, bounds, zone) if self.cluster.name and for_s is None else None
+        if not self.cluster.name or for_s is not None:
+            return self, bounds
+
+        needs_history = is_required or not bounds.is_open
+        path = resolve_history(self.cluster.name, zone, is_required=needs_history, live_hint=live_hint)
         if path is None:
             return self, bounds
 

@@ -26,6 +26,7 @@ from helios_desktop.cli.commands.info import InfoOptions
 from helios_desktop.cli.commands.record import RecordOptions
 from helios_desktop.cli.commands.tail import TailOptions
 from helios_desktop.cli.commands.trim import TrimOptions
+from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import SourceOptions
@@ -165,7 +166,9 @@ def test_source_can_be_a_recording(started: Callable[[str], desktop.StartOptions
         ("tail --demo --notify", "tail", {"notifies": True}),
         (f"tail {PART} --periodic", "tail_recording", TailOptions(bounds=BOUNDS)),
         (f"incidents {PART} --json", "incidents_of_recording", IncidentsOptions(as_json=True, bounds=BOUNDS)),
-        ("incidents --demo --for 5", "print_incidents", IncidentsOptions(for_s=5)),
+        ("incidents --demo", "print_incidents", IncidentsOptions()),
+        ("incidents gw:1 --follow", "print_incidents", IncidentsOptions()),
+        ("incidents gw:1 --for 5", "print_incidents", IncidentsOptions(for_s=5)),
         ("export gw:1 --for 60 --out b --utc", "export", ExportOptions(B, 60.0, None, UTC)),
         (f"export {PART} --format csv --out b", "export", Format.CSV),
         (f"export {PART} --out b.CSV", "export", Format.CSV),
@@ -184,6 +187,20 @@ def test_source_can_be_a_recording(started: Callable[[str], desktop.StartOptions
 )
 def test_options_reach_the_command(line: str, function: str, value: object, passed: Passed) -> None:
     assert value in passed(line, function)
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "message"),
+    [
+        ("incidents gw:1", ExitCode.FAILURE, "use --follow"),
+        ("incidents gw:1 --since 1h", ExitCode.FAILURE, "use --follow"),
+        ("incidents gw:1 --since 1h --follow", ExitCode.USAGE, "--follow watches a live cluster"),
+        ("incidents a.helios --follow", ExitCode.USAGE, "--follow watches a live cluster"),
+    ],
+)
+def test_incidents_explains_follow(line: str, code: int, message: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main.main(line.split()) == code
+    assert message in capsys.readouterr().err
 
 
 def test_authentication_options(passed: Passed) -> None:

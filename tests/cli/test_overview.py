@@ -1,5 +1,8 @@
 """`helios-desktop SOURCE` without a display."""
 
+import asyncio
+import signal
+
 import pytest
 from msgspec.structs import replace
 
@@ -19,6 +22,18 @@ async def overview_of(*script: Observation | str) -> str:
     async with in_background(show_overview(monitor, out=out, err=OutputStream()), "overview"):
         await monitor.has_played.wait()
     return out.getvalue()
+
+
+async def test_overview_ends_without_counters() -> None:
+    monitor = monitor_of(phase(Phase.LIVE), STATUS)
+    err = OutputStream()
+    running = asyncio.create_task(show_overview(monitor, out=OutputStream(), err=err))
+    await monitor.has_played.wait()
+
+    signal.raise_signal(signal.SIGINT)
+    await running
+
+    assert "message" not in err.getvalue()
 
 
 async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:

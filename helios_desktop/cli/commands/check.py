@@ -113,9 +113,14 @@ async def _check_gateways(
         if not options.as_json:
             output.write(printable(address.host_and_port))
         width = max(len(step_name(step)) for step in check_plan(address))
+        has_failed = False
         async with aclosing(check(config, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
             async for result in results:
-                output.write(_check_line(result, width, output.stream, as_json=options.as_json))
+                # All steps after a failure are skipped. Scripts still get one object per step.
+                if options.as_json or not has_failed:
+                    output.write(_check_line(result, width, output.stream, as_json=options.as_json))
+                if result.outcome is Outcome.FAILED:
+                    has_failed = True
                 if result.outcome is Outcome.FAILED and code is ExitCode.SUCCESS:
                     # Whatever the cause is, the connection worked if only the status is missing.
                     is_connected = result.step is CheckStep.STATUS

@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import TextIO
 
+import click
 from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
@@ -14,7 +15,6 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
-from helios_desktop.cli.history import has_history
 from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
@@ -49,20 +49,26 @@ class IncidentsOptions:
 
 @shared.command("incidents")
 @shared.json_lines
-@time_options.for_s("With a live cluster: exit after S seconds, or a time like 30m or 1h30m.")
+@click.option("--follow", "follows", is_flag=True, help="Watch the live cluster until Ctrl-C.")
+@time_options.for_s("Watch the live cluster for S seconds, or a time like 30m or 1h30m.")
 @time_options.since_until
 @reanalyze_option
 @source_argument
 async def command(
-    *, source: GivenSource, as_json: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
+    *, source: GivenSource, as_json: bool, follows: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
 ) -> int:
     """Print the incidents of a cluster or a recording.
 
     Each has one line. If its faults followed each other, each later one has a line that begins with "then".
-    A live cluster is watched until Ctrl-C. With --since, it prints the recorded history and exits.
+    For a cluster, it prints the recorded history and exits. Use --follow to watch for new incidents instead;
+    --for and --demo imply it.
     """
-    if not bounds.is_open:
-        source, bounds = source.with_history(bounds, for_s)
+    if not follows:
+        live_hint = "to watch for new incidents, use --follow"
+        source, bounds = source.with_history(bounds, for_s, is_required=True, live_hint=live_hint)
+    elif source.recording is not None or not bounds.is_open:
+        raise click.UsageError("--follow watches a live cluster: leave it out to use a recording, --since or --until.")
+
     options = IncidentsOptions(as_json, for_s, bounds)
     source.check_times(options.bounds, for_s)
     source.check_reanalyze(reanalyzes=reanalyzes)
@@ -72,8 +78,6 @@ async def command(
     if source.recording is not None:
         async with judged_recording(source.recording, reanalyzes=reanalyzes) as path:
             return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
-    if bounds.is_open and for_s is None and source.cluster.name and has_history(source.cluster.name):
-        print_message(err, "this waits for new incidents; to print the history instead, add --since 12h")
     async with open_cluster(source) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
 

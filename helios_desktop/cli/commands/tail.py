@@ -139,6 +139,7 @@ async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: Text
         err=err,
         # Not at the start, so that a failed connection is the only message.
         on_connected=partial(_warn_of_omissions, options, err),
+        prints_summary=True,
     )
 
 

@@ -98,6 +98,18 @@ async def test_check_prints_aligned_steps_with_hints_below(run: Run) -> None:
     assert err.getvalue() == ""
 
 
+@pytest.mark.parametrize("as_json", [False, True])
+async def test_only_json_lists_steps_after_failure(run: Run, *, as_json: bool) -> None:
+    out = OutputStream()
+    skipped = CheckResult(ONE, CheckStep.STATUS, Outcome.SKIPPED, 0.0, "Skipped.")
+    results = [failing(CheckStep.ADDRESS, Cause.UNREACHABLE), skipped]
+
+    await run(ScriptedCheck({ONE: results, TWO: results}), [ONE, TWO], out, OutputStream(), as_json=as_json)
+
+    assert out.getvalue().count("It failed.") == 2
+    assert ("Skipped." in out.getvalue()) is as_json
+
+
 async def test_check_uses_ascii_signs_without_utf_8(run: Run) -> None:
     out = OutputStream(encoding="ascii")
     results = [

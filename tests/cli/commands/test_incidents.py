@@ -1,7 +1,9 @@
 """`incidents` of recordings and of live clusters."""
 
+import asyncio
 import io
 import json
+import signal
 import sqlite3
 from contextlib import closing
 from pathlib import Path
@@ -17,7 +19,6 @@ from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
 from helios_desktop.core.system.files import WriterLock
-from helios_system.tasks import in_background
 from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
 from tests.support.journals import write_journal
 from tests.support.scripted_monitor import monitor_of
@@ -187,11 +188,15 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
     out = io.StringIO()
     err = io.StringIO()
     monitor = monitor_of(*observations, gateways="node1:80,node2:80,node3:80")
-    async with in_background(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False), "incidents"):
-        await monitor.has_played.wait()
+    running = asyncio.create_task(print_incidents(monitor, IncidentsOptions(), out=out, err=err, colour=False))
+    await monitor.has_played.wait()
+    signal.raise_signal(signal.SIGINT)
+    await running
+
     begun, over, second = out.getvalue().splitlines()
     assert "node2 is down" in begun
     assert "node2 was " in over
     assert "node3 is down" in second
     assert begun[:23] < over[:23] < second[:23]
     assert "watching for incidents until Ctrl-C" in err.getvalue()
+    assert "messages" not in err.getvalue()

@@ -186,7 +186,8 @@ async def test_commands_read_the_history_of_a_cluster_that_is_down(
         await run(export, {})
     for hours_ago in (13, 11):
         await record(journal_folder() / "profile-p.journal", end_s=int(time.time()) - hours_ago * 3_600)
-    for command in (export, ["report", name, "--out", "r.html"], ["incidents", name, "--since", "12h"], ["info", name]):
+    report = ["report", name, "--out", "r.html"]
+    for command in (export, report, ["incidents", name], ["incidents", name, "--since", "12h"], ["info", name]):
         assert await run(command, {}) == 0
         assert f"reading the history of {name}" in capsys.readouterr().err
     assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1
