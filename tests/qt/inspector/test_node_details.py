@@ -13,6 +13,7 @@ from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Ou
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector import node_details
 from helios_desktop.qt.inspector.node_details import NodeDetails
+from helios_desktop.qt.status.card_text import cards_of
 from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS
 from tests.support.captured_cluster import FakeGoCluster
@@ -87,6 +88,19 @@ def test_sections_without_data_are_absent(qtbot: QtBot, fake: FakeCluster) -> No
     assert "Reports about" not in text
     assert "Compared with" not in text
     assert "Addresses" not in text
+
+
+def test_card_and_panel_agree_on_leader_lag(qtbot: QtBot, fake: FakeCluster) -> None:
+    status = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 100, "last_applied": 60}
+    fake.phase("node1", Phase.LIVE)
+    fake.frame("node1", "status", status)
+
+    page = page_of(qtbot, fake, "node1")
+    view = view_of(fake)
+    (card,) = cards_of(view.state, view.health, view.now_ns, view.times)
+
+    assert row(page, "Lag", 1) == ["40"]
+    assert "Lag 40" in card.text
 
 
 @pytest.mark.parametrize(("log_end", "waiting"), [(113, "13"), (100, "0"), (7, None), (None, None)])
