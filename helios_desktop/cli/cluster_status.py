@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.system.terminal import escaped_line
 from helios_protocol.names import sorted_names
-from helios_protocol.timestamps import format_timestamp
+from helios_protocol.timestamps import EpochNs, format_timestamp
 
 _COLUMNS: Final[dict[str, NodeValue[Any]]] = {
     "term": TERM,
@@ -32,12 +32,17 @@ class Blocker(NamedTuple):
 class ClusterStatus:
     """A snapshot of a live cluster. Stale node values count as unknown.
 
+    Args:
+        state: The monitor's state.
+        since_ns: Only a later status counts as a report from its address.
+
     Attributes:
         health: The cluster's health.
         nodes: The members, sorted by name.
     """
 
-    def __init__(self, state: ClusterState) -> None:
+    def __init__(self, state: ClusterState, since_ns: EpochNs = 0) -> None:
+        self._since_ns = since_ns
         self._state = with_latest_figures(state)
         self.health = state.health
         self.nodes = [
@@ -47,7 +52,12 @@ class ClusterStatus:
     @property
     def silent_addresses(self) -> list[str]:
         """The addresses without a current status."""
-        return [observer.name for observer in self._state.active_observers if not _is_reporting(observer)]
+        return [observer.name for observer in self._state.active_observers if not self._is_reporting(observer)]
+
+    def _is_reporting(self, observer: ObserverState) -> bool:
+        status = observer.report.status
+        is_new = status is not None and status.at_ns > self._since_ns
+        return is_new and not observer.freshness.is_stale and not observer.is_down
 
     @property
     def is_conclusive(self) -> bool:
@@ -73,7 +83,7 @@ class ClusterStatus:
 
         if unknown_nodes := [name for name, lag in lags.items() if lag is None]:
             text = f"The lag of {names_text(unknown_nodes)} is unknown."
-            if len(self._state.active_observers) < len(self.nodes):
+            if len(self._state.active_observers) < len(self.nodes) and not self._state.lists_servers:
                 text += " Pass the address of every node."
             blockers.append(Blocker(Health.UNKNOWN, text))
         return blockers
@@ -100,10 +110,6 @@ class ClusterStatus:
             "ready": not self.blockers(),
             "nodes": [_node_record(context) for context in self.nodes],
         }
-
-
-def _is_reporting(observer: ObserverState) -> bool:
-    return observer.report.status is not None and not observer.freshness.is_stale and not observer.is_down
 
 
 def _row(context: NodeContext) -> list[str]:

@@ -24,7 +24,8 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.timeline.row import Query
+from helios_desktop.core.timeline.faults import end_words
+from helios_desktop.core.timeline.row import Query, Row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
 from helios_desktop.demo.demo_cluster import DemoCluster, DemoOptions, demo_cluster, why_no_demo
 from helios_system.tasks import in_background
@@ -114,12 +115,13 @@ class _Failover:
         self._out = out
         self._feed = LiveFeed()
         self._timeline = Timeline()
-        self._live_rows = Query(filter=EventFilter(since_ns=monitor.now_ns()))
+        self._started_ns = monitor.now_ns()
+        self._live_rows = Query(filter=EventFilter(since_ns=self._started_ns))
         self._printed: set[tuple[str, bool]] = set()
 
     async def run(self) -> None:
         self._print(f"Connecting to {self._demo.gateway.url}, a simulated Raft cluster with five minutes of history …")
-        await self._wait_for("a healthy cluster", _is_healthy)
+        await self._wait_for("a healthy cluster", self._is_healthy)
         self._print("", *ClusterStatus(self._monitor.state).lines())
 
         leader = self._monitor.state.health.leader
@@ -131,8 +133,12 @@ class _Failover:
 
         self._print("", f"Restarting {leader} …")
         await self._demo.access.fault({"fault": "start", "node": leader})
-        await self._wait_for("the cluster to recover", _is_healthy)
+        await self._wait_for("the cluster to recover", self._is_healthy)
         self._print("", *ClusterStatus(self._monitor.state).lines())
+
+    def _is_healthy(self, state: ClusterState) -> bool:
+        has_recovered = all(incident.back_ns for incident in state.open_incidents)
+        return has_recovered and _is_replicating(state) and not ClusterStatus(state, self._started_ns).blockers()
 
     async def _wait_for(self, goal: str, condition: Callable[[ClusterState], bool]) -> None:
         """Stream the timeline until `condition` holds. Raises `DemoError` after `STEP_TIMEOUT_S`."""
@@ -150,15 +156,21 @@ class _Failover:
         self._timeline.update(self._feed.take(monitor.log, monitor.state, monitor.now_ns()))
         for row, _event in self._timeline.with_events(self._live_rows):
             version = row.key, row.is_lasting
-            if version in self._printed:
-                continue
-            self._printed.add(version)
-            at = time_text(row.end_ns or row.at_ns, TimeStyle.LOCAL)
-            duration = f" ({row.duration})" if row.duration and not row.is_lasting else ""
-            self._print(f"  {at} {SEVERITY_SIGNS[row.severity]} {row.text}{duration}")
+            if version not in self._printed:
+                self._printed.add(version)
+                self._print(_row_line(row))
 
     def _print(self, *lines: str) -> None:
         write_all(self._out, lines)
+
+
+def _row_line(row: Row) -> str:
+    parts = [time_text(row.at_ns, TimeStyle.LOCAL), SEVERITY_SIGNS[row.severity], row.text]
+    if row.end_ns is not None and (ending := end_words(row)):
+        parts.append(f"{ending} {time_text(row.end_ns, TimeStyle.LOCAL)}.")
+    if row.duration and not row.is_lasting:
+        parts.append(f"({row.duration})")
+    return "  " + " ".join(parts)
 
 
 def _is_replicating(state: ClusterState) -> bool:
@@ -166,14 +178,6 @@ def _is_replicating(state: ClusterState) -> bool:
     status = ClusterStatus(state)
     followers = [context.node for context in status.nodes if context.member.role is Role.FOLLOWER]
     return all(node.term == status.health.term and node.latency is not None for node in followers)
-
-
-def _is_healthy(state: ClusterState) -> bool:
-    # The simulated history has epoch 0, and says nothing about the live connections.
-    statuses = [observer.report.status for observer in state.active_observers]
-    is_live = all(status is not None and status.observation.epoch > 0 for status in statuses)
-    has_recovered = all(incident.back_ns for incident in state.open_incidents)
-    return is_live and has_recovered and _is_replicating(state) and not ClusterStatus(state).blockers()
 
 
 async def _save_screenshot(recording: Path, path: Path) -> None:

@@ -66,12 +66,18 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
     """
     watch = Watch(monitor, partial(print_message, err), is_patient=wait_s is not None)
     status = ClusterStatus(monitor.state)
+    checkpoint_ns = 0
+
+    def on_checkpoint() -> None:
+        # A recorder first sends its stored state, whose statuses can predate the restart that the caller waits for.
+        nonlocal checkpoint_ns
+        checkpoint_ns = monitor.state.now_ns
 
     def update(observation: Observation, _events: tuple[Event, ...]) -> None:
         nonlocal status
         if watch.is_stopping:
             return  # closing the connections makes the health unknown
-        status = ClusterStatus(monitor.state)
+        status = ClusterStatus(monitor.state, checkpoint_ns)
         if observation.kind is not Kind.TICK:
             return  # some health rules are evaluated only at a tick
 
@@ -79,6 +85,7 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
         if is_done:
             watch.stop(CommandResult(StopReason.FINISHED))
 
+    monitor.listen_to_jumps(on_checkpoint)
     result = await watch.run(wait_s or TIMEOUT_S, update)
     if result.reason is not StopReason.FINISHED:
         print_ending(err, result)

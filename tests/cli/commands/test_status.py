@@ -9,6 +9,7 @@ import pytest
 from helios_desktop.cli.commands import status
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_protocol.timestamps import NS
 from tests.support.command_line import run
@@ -53,12 +54,16 @@ def connect(reports: Reports, seconds: int = 1) -> list[Observation]:
     return [*(phase(Phase.LIVE, observer=f"{node}:8080") for node in reports), *observe(reports, range(seconds))]
 
 
-async def run_status(script: list[Observation], *, wait: bool = False, as_json: bool = False) -> Result:
+async def run_status(
+    script: list[Observation], *, wait: bool = False, as_json: bool = False, checkpoint: ClusterState | None = None
+) -> Result:
     """Run the command. The script plays without yielding, so the time limit always expires after it."""
     monitor = monitor_of(gateways=",".join(f"{node}:8080" for node in NODES))
     idle = monitor.run
 
     async def play() -> None:
+        if checkpoint is not None:
+            monitor.continue_from(checkpoint, monitor.series)
         for observation in script:
             monitor.apply(observation)
         await idle()
@@ -102,6 +107,17 @@ async def test_wait_names_unknown_members() -> None:
 
     assert result.code == ExitCode.HEALTH_UNKNOWN
     assert "node2 and node3 is unknown. Pass the address of every node." in result.err
+
+
+async def test_wait_ignores_statuses_stored_by_recorder() -> None:
+    recorder = monitor_of()
+    recorder.apply(*connect(HEALTHY))
+    later_reports = list(observe({"node1": {}, "node2": {}}, range(1, 2)))
+
+    result = await run_status(later_reports, wait=True, checkpoint=recorder.state)
+
+    assert result.code == ExitCode.HEALTH_UNKNOWN
+    assert "No status from node3:8080." in result.err
 
 
 async def test_wait_needs_every_address() -> None:
