@@ -44,7 +44,7 @@ class SimulatedPast:
     Attributes:
         since_ns: When the history begins.
         cluster: The simulated cluster. It does not advance by itself until `observations` is exhausted.
-        observations: A single-use iterator over what a monitor would have received, oldest first.
+        observations: A single-use iterator over the history that `catch_up` has not yielded, oldest first.
     """
 
     def __init__(
@@ -60,35 +60,48 @@ class SimulatedPast:
         self._on_present = on_present
         self._observed: list[Observation] = []
         self._observer = SimulationObserver(self.cluster, self.cluster.time_ns, self._observed.append)
+        self._second = 0
+        self._victim = ""
+        self._is_live = False
         self.observations = self._run()
 
-    def _run(self) -> Iterator[Observation]:
-        second = 0
-        victim = ""
+    def catch_up(self) -> Iterator[Observation]:
+        """Simulate up to the current second and yield the new observations. The cluster stays paused."""
         # The present moves on meanwhile, and even a slow machine must not leave a gap before it.
-        while (behind_ns := self._now_ns() - self.cluster.time_ns()) >= NS:
-            if second % _PERIOD_S == 0:
-                self._send_periodic(second)
-            is_near_fault = any(abs(second - fault_s) < _SETTLED_S for fault_s in (CRASH_S, RESTART_S))
-            if is_near_fault or second % _PERIOD_S == _TICK_AT_S:
-                self._observed.append(tick(self.cluster.time_ns()))
-
-            if second == CRASH_S:
-                victim = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")
-                self.cluster.inject(Stop(victim))
-            elif second == RESTART_S:
-                self.cluster.inject(Start(victim))
-            elif second == SLOW_S:
-                self.cluster.inject(Slow(_DELAY_MS, victim))
-            elif second == _FAST_S:
-                self.cluster.inject(Slow(0, victim))
-
-            self.cluster.catch_up(1.0)
-            second += 1
+        while not self._is_live and self._behind_ns() >= NS:
+            self._simulate_second()
             yield from self._observed
             self._observed.clear()
 
-        self.cluster.catch_up(max(0, behind_ns) / NS, is_present=True)
+    def _behind_ns(self) -> int:
+        return max(0, self._now_ns() - self.cluster.time_ns())
+
+    def _simulate_second(self) -> None:
+        second = self._second
+        if second % _PERIOD_S == 0:
+            self._send_periodic(second)
+        is_near_fault = any(abs(second - fault_s) < _SETTLED_S for fault_s in (CRASH_S, RESTART_S))
+        if is_near_fault or second % _PERIOD_S == _TICK_AT_S:
+            self._observed.append(tick(self.cluster.time_ns()))
+
+        if second == CRASH_S:
+            self._victim = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")
+            self.cluster.inject(Stop(self._victim))
+        elif second == RESTART_S:
+            self.cluster.inject(Start(self._victim))
+        elif second == SLOW_S:
+            self.cluster.inject(Slow(_DELAY_MS, self._victim))
+        elif second == _FAST_S:
+            self.cluster.inject(Slow(0, self._victim))
+
+        self.cluster.catch_up(1.0)
+        self._second += 1
+
+    def _run(self) -> Iterator[Observation]:
+        yield from self.catch_up()
+
+        self._is_live = True
+        self.cluster.catch_up(self._behind_ns() / NS, is_present=True)
         self._send_periodic(0)
         self._observed.append(tick(self.cluster.time_ns()))
         self._observer.disconnect()

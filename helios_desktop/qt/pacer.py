@@ -28,6 +28,8 @@ MAX_DEFERRED: Final = 40
 """More periodic messages than this are unusual, and are drawn immediately."""
 STALL_MS: Final = 300
 """A refresh that is later than this is logged: the window did not respond meanwhile."""
+_BACKOFF_FACTOR: Final = 4
+"""Pause after a refresh that exceeds `STALL_MS`, as a multiple of its duration. Painting uses part of the pause."""
 _log = logging.getLogger(__name__)
 
 
@@ -54,6 +56,7 @@ class Pacer(QObject):
         self._since_refresh = QElapsedTimer()
         self._since_refresh.start()
         self._due_ms = inf  # when the next refresh is due, counted from the last one
+        self._backoff_ms = 0
         self._frame_timer = QTimer(self, singleShot=True, timerType=Qt.TimerType.PreciseTimer)
         self._frame_timer.timeout.connect(self.refresh)
         self._age_timer = QTimer(self, timerType=Qt.TimerType.PreciseTimer)
@@ -88,6 +91,7 @@ class Pacer(QObject):
         if self._is_visible():
             passed_ms = self._since_refresh.elapsed()
             wait_ms = COALESCE_MS if passed_ms > QUIET_MS else max(0, FRAME_MS - passed_ms)
+            wait_ms = max(wait_ms, self._backoff_ms - passed_ms)
             self._frame_timer.start(wait_ms)
             self._due_ms = min(self._due_ms, passed_ms + wait_ms)
 
@@ -105,9 +109,6 @@ class Pacer(QObject):
             return
 
         self._is_calm = self._can_wait()
-        self._due_ms = CALM_MS if self._is_calm else AGE_MS
-        self._age_timer.start(self._due_ms)
-
         for panel, refresh in self._panels:
             if not panel.isVisible():
                 continue
@@ -116,6 +117,13 @@ class Pacer(QObject):
             except Exception as error:  # noqa: BLE001 - the others must not keep showing old data as live
                 # Report it like any other error in a slot.
                 sys.excepthook(type(error), error, error.__traceback__)
+
+        # Back off after a slow refresh. Otherwise frames run back to back and starve the connections.
+        refresh_ms = self._since_refresh.elapsed()
+        self._backoff_ms = refresh_ms * _BACKOFF_FACTOR if refresh_ms > STALL_MS else 0
+        age_ms = max(CALM_MS if self._is_calm else AGE_MS, self._backoff_ms)
+        self._age_timer.start(age_ms)
+        self._due_ms = min(self._due_ms, refresh_ms + age_ms)
 
     def stop(self) -> None:
         """Stop refreshing, and remove all panels."""

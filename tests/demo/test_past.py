@@ -7,18 +7,21 @@ from pathlib import Path
 
 import pytest
 
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_desktop.demo.past import CRASH_S, PAST_S, SimulatedPast
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
+from tests.support.waiting import until
 
 
 @pytest.mark.slow
@@ -78,3 +81,24 @@ def test_the_past_reaches_the_present_on_a_slow_machine() -> None:
     ticks_ns = [observation.received_ns for observation in past.observations if observation.kind is Kind.TICK]
     assert ticks_ns[-1] - ticks_ns[0] > (PAST_S + 20) * NS
     assert 0 <= reached[0] - ticks_ns[-1] < NS
+
+
+@pytest.mark.slow
+async def test_slow_first_frames_leave_no_gap() -> None:
+    now_ns = 1_800_000_000 * NS
+    simulation = Simulation(seed=1, nodes=3, is_calm=True)
+    past = SimulatedPast(simulation, now_ns=lambda: now_ns, speed=1, on_present=lambda: None)
+    monitor = Monitor(ClusterConfig("Demo", (), Credentials(), past=past), now_ns=lambda: now_ns)
+    live_kinds: list[Kind] = []
+    monitor.listen(lambda observation, _events: live_kinds.append(observation.kind))
+    await monitor.run_past()
+
+    async with in_background(monitor.run(), "monitor"):
+        for _frame in range(3):
+            await asyncio.sleep(0)
+            now_ns += 15 * NS
+        await until(lambda: Kind.TICK in live_kinds)
+
+    assert monitor.state.blind_spans == ()
+    assert "monitor_suspended" not in {event.type for event in monitor.log.events(monitor.log.first)}
+    assert monitor.state.health.headline == "Healthy"

@@ -156,3 +156,26 @@ def test_tick_causes_a_refresh_only_if_it_has_events(
     assert not noted
     stage.pacer.on_observation(tick(1), SLEPT)
     assert noted == [True]
+
+
+def test_idle_time_follows_slow_refresh(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> None:
+    interval_ms = 20
+    monkeypatch.setattr(pacer_module, "AGE_MS", interval_ms)
+    monkeypatch.setattr(pacer_module, "STALL_MS", interval_ms)
+    stage = PacerStage(qtbot)
+    clock = QElapsedTimer()
+    clock.start()
+    idle_times_ms: list[int] = []
+
+    def slow_refresh() -> None:
+        idle_times_ms.append(clock.restart())
+        while not clock.hasExpired(interval_ms):
+            pass
+        clock.restart()
+
+    stage.pacer.add(stage.panel, slow_refresh)
+    stage.window.show()
+    qtbot.waitUntil(lambda: len(idle_times_ms) >= 3)
+    stage.pacer.stop()
+
+    assert idle_times_ms[-1] >= 2 * interval_ms

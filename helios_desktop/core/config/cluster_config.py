@@ -29,11 +29,15 @@ class EarlierObservations(Protocol):
 
     Attributes:
         since_ns: When the history begins.
-        observations: The history, oldest first. It can be read once, so only the first monitor gets it.
+        observations: The remaining history, oldest first. Exhausting it switches the demo to real time, so only
+            the first monitor gets it.
     """
 
     since_ns: EpochNs
     observations: Iterator[Observation]
+
+    def catch_up(self) -> Iterator[Observation]:
+        """Yield the unread history up to the current second, without switching to real time."""
 
 
 @dataclass(frozen=True)

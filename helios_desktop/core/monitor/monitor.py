@@ -16,7 +16,7 @@ import asyncio
 import dataclasses
 import logging
 import random
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Final
@@ -26,7 +26,7 @@ from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, Even
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.state import ClusterState, LastSeen, observers_by_node
-from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.cluster_config import ClusterConfig, EarlierObservations
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError
@@ -68,6 +68,9 @@ _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 _PAST_SLICE: Final = 24
 """This many observations of the past are applied at once. They take about as long as one frame of the window."""
+_PROBE_S: Final = 0.1
+_STALL_NS: Final = NS
+"""The event loop counts as stalled if a sleep of `_PROBE_S` takes this long."""
 HISTORY_NS: Final = 86_400 * NS
 """What a gateway has recorded is fetched this far back."""
 RECENT_NS: Final = 900 * NS
@@ -216,7 +219,24 @@ class Monitor:
         The event loop runs between batches. Listeners are not called, so the past raises no alert. `run` does this
         itself; call it earlier only to have the state before connecting.
         """
-        past = () if self.config.past is None else self.config.past.observations
+        if self.config.past is not None:
+            await self._apply_past(self.config.past.catch_up())
+
+    async def _finish_past(self, past: EarlierObservations) -> None:
+        """Extend the demo's history until the event loop is responsive, then switch to real time.
+
+        On a slow machine, the window's first frames block the loop for many seconds. In real time, that would be
+        recorded as a gap.
+        """
+        is_stalled = True
+        while is_stalled:
+            await self._apply_past(past.catch_up())
+            started_ns = self.clock.steady_ns()
+            await asyncio.sleep(_PROBE_S)
+            is_stalled = self.clock.steady_ns() - started_ns >= _STALL_NS
+        await self._apply_past(past.observations)
+
+    async def _apply_past(self, past: Iterator[Observation]) -> None:
         while observations := list(islice(past, _PAST_SLICE)):
             batch = self._fold(observations)
             if self._journal is not None:
@@ -230,7 +250,8 @@ class Monitor:
         Connection failures appear in `state`, and are not raised. An internal error, such as an exception from a
         listener, ends the call with an `ExceptionGroup`. Call `close_recording` afterwards.
         """
-        await self.run_past()
+        if self.config.past is not None:
+            await self._finish_past(self.config.past)
         if self.config.throttle is not None:
             await self.config.throttle.wait_for_start()
 
