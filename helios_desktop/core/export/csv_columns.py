@@ -3,9 +3,9 @@
 import csv
 import io
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from datetime import datetime, timedelta, timezone, tzinfo
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 
@@ -14,7 +14,7 @@ from helios_desktop.core.model.change_text import subject_of
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import moment, plain_numbers
 from helios_desktop.core.timeline.row import Row
-from helios_protocol.timestamps import NS
+from helios_protocol.timestamps import NS, EpochNs
 
 BYTE_ORDER_MARK: Final = "\ufeff"
 """A CSV file begins with this mark. Without it, Excel does not read UTF-8."""
@@ -35,21 +35,45 @@ _MAX_CELL_LENGTH: Final = 32_767
 """Excel splits a row that has a longer cell."""
 
 
-CSV_COLUMNS: Final = (
-    "time",
-    "severity",
-    "node",
-    "type",
-    "summary",
-    "duration",
-    "reported_by",
-    "derived",
-    "data",
-    "extra",
-    "duration_s",
-    "time_zone",
-    "end",
-)
+class _Record(NamedTuple):
+    """A timeline row and the inputs that its cells share."""
+
+    row: Row
+    event: Event | None
+    zone: tzinfo | None
+    data: object
+    extra: object
+
+    def format_time(self, at_ns: EpochNs) -> str:
+        return spreadsheet_time(moment(at_ns, self.zone))
+
+
+def _duration_s(record: _Record) -> str | float:
+    duration_ns = record.row.duration_ns
+    return "" if duration_ns is None else round(duration_ns / NS, 3)
+
+
+def _time_zone(record: _Record) -> str:
+    offset = moment(record.row.at_ns, record.zone).utcoffset()
+    return str(timezone(offset or timedelta()))
+
+
+CSV_COLUMNS: Final[dict[str, Callable[[_Record], str | float]]] = {
+    "time": lambda record: record.format_time(record.row.at_ns),
+    "severity": lambda record: record.row.severity.name.lower(),
+    "node": lambda record: _as_text(", ".join(subjects_of(record.row, record.event))),
+    "type": lambda record: _as_text(record.row.type),
+    "summary": lambda record: _as_text(plain_numbers(record.row.text)),
+    "duration": lambda record: _as_text(plain_numbers(record.row.duration)),
+    "end": lambda record: record.row.end_text(record.format_time),
+    "duration_s": _duration_s,
+    "time_zone": _time_zone,
+    "reported_by": lambda record: _as_text(record.row.observer),
+    "derived": lambda record: _as_json(is_derived(record.row, record.event)),
+    "data": lambda record: _as_json(record.data),
+    "extra": lambda record: _as_json(record.extra),
+}
+"""Column names and their getters, in file order. The wide JSON columns come last."""
 
 
 def csv_header() -> str:
@@ -79,15 +103,9 @@ def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
         event: The row's event; None if it has none.
         zone: The time zone; None for local time.
     """
-    at = moment(row.at_ns, zone)
-    about = ", ".join(subjects_of(row, event))
     data, extra = (row_data(row), {}) if event is None else event_data(event)
-    texts = map(_as_text, (about, row.type, plain_numbers(row.text), plain_numbers(row.duration), row.observer))
-    details = _as_json(is_derived(row, event)), _as_json(data), _as_json(extra) if extra else ""
-    duration_s = "" if row.duration_ns is None else round(row.duration_ns / NS, 3)
-    offset = str(timezone(at.utcoffset() or timedelta()))
-    end = row.end_text(lambda end_ns: spreadsheet_time(moment(end_ns, zone)))
-    return table_line((spreadsheet_time(at), row.severity.name.lower(), *texts, *details, duration_s, offset, end))
+    record = _Record(row=row, event=event, zone=zone, data=data, extra=extra)
+    return table_line(get_cell(record) for get_cell in CSV_COLUMNS.values())
 
 
 def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:
@@ -115,5 +133,8 @@ def _as_text(name: str) -> str:
 
 
 def _as_json(value: object) -> str:
-    """Return JSON in which an escape takes the place of the apostrophe, so that its value stays the same."""
+    """Format a JSON cell, leaving it empty for `null` and `{}`."""
+    if value in (None, {}):
+        return ""
+    # Prevent formula injection with a JSON escape, since an apostrophe would change the value.
     return _SEPARATOR_IN_JSON.sub(lambda found: f"\\u{ord(found[0]):04x}", msgspec.json.encode(value).decode())

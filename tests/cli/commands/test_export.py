@@ -197,7 +197,7 @@ async def test_dash_prints_the_export(recording: Path, capsys: pytest.CaptureFix
     await command_line.run(["export", str(recording), "--format", "csv", "--out", "-"])
     header, *rows = capsys.readouterr().out.splitlines()
     assert header.split(",")[0] == "time"
-    assert header.split(",")[-1] == "end"
+    assert header.split(",")[-1] == "extra"
     assert any("became leader" in row for row in rows)
 
 

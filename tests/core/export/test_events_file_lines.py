@@ -129,6 +129,13 @@ def test_csv_name_is_not_converted_to_a_number_or_date(name: str, *, is_converte
     assert row_of(csv_line(event_row(0, event), event, UTC))["node"] == ("'" if is_converted else "") + name
 
 
+def test_csv_omits_empty_json() -> None:
+    (event,) = events_from({"type": "pong"})
+    for source_event in (event, None):
+        row = row_of(csv_line(event_row(0, event), source_event, UTC))
+        assert row["data"] == row["extra"] == ""
+
+
 def test_csv_cell_is_cut_at_the_limit_of_excel() -> None:
     event = Event("error", 5, "", "o", "", ServerError("x" * 40_000), Observation("o", 1, 5, Kind.FRAME, "x"))
     assert max(map(len, row_of(csv_line(event_row(0, event), event, UTC)).values())) <= 32_767
