@@ -4,6 +4,7 @@ The window and the command line use the same source for a live cluster, a replay
 """
 
 import threading
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, field
@@ -17,7 +18,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
 
 EVERYTHING: Final = EventFilter()
@@ -116,7 +117,13 @@ class SourceReader:
 
     def count(self, query: Query) -> int:
         """Return how many rows a query selects."""
-        return self.timeline.counts(query.filter, query.listed_kinds).total()
+        return self.count_by_kind(query).total()
+
+    def count_by_kind(self, query: Query) -> Counter[RowKind]:
+        """Return how many rows of each kind a query selects."""
+        if query.keys is None:
+            return self.timeline.counts(query.filter, query.listed_kinds)
+        return Counter(row.kind for row in self.timeline.oldest(query, len(query.keys)))
 
     def rows(self) -> Iterator[tuple[Row, Event | None]]:
         """Yield the rows, oldest first, each with its event if it has one."""

@@ -84,7 +84,8 @@ def _omissions(reader: SourceReader) -> str:
     query = reader.query
     within = EventFilter(since_ns=query.filter.since_ns, until_ns=query.filter.until_ns)
     counts = reader.timeline.counts(within, DEFAULT_KINDS)
-    counts -= reader.timeline.counts(query.filter, query.listed_kinds & DEFAULT_KINDS)
+    if kinds := query.listed_kinds & DEFAULT_KINDS:
+        counts -= reader.count_by_kind(replace(query, kinds=kinds))
     return names_text([f"{kind.label} ({count_text(counts[kind])})" for kind in RowKind if counts[kind]])
 
 
@@ -107,7 +108,9 @@ def markdown_line(row: Row, zone: tzinfo | None) -> str:
 
 
 def _query_text(query: Query) -> str:
-    if query.listed_kinds == ALL_KINDS:
+    if query.keys is not None:
+        kinds = "selected rows"
+    elif query.listed_kinds == ALL_KINDS:
         kinds = "all rows"
     elif query.listed_kinds == DEFAULT_KINDS:
         kinds = "all rows except periodic messages and minor events"

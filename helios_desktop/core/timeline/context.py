@@ -58,8 +58,12 @@ SHORTEST_GAP_NS: Final = 10 * NS
 _NO_END: Final = 2**62
 
 
-class _Periods:
-    """Periods by name, which may overlap."""
+class PeriodIndex:
+    """Index of named, possibly overlapping time ranges.
+
+    Args:
+        named_periods: (name, range) pairs, in any order.
+    """
 
     def __init__(self, named_periods: Iterable[tuple[str, RangeNs]]) -> None:
         self._periods: dict[str, tuple[Sequence[int], list[int]]] = {}
@@ -234,7 +238,7 @@ class Context:
         yield from closed_rows
 
         incident_rows = [*closed_rows, *ongoing_rows]
-        faults = _Periods((row.fault.node, _period(row)) for row in incident_rows if row.fault is not None)
+        faults = PeriodIndex((row.fault.node, _period(row)) for row in incident_rows if row.fault is not None)
         events = [self._events[number] for number in sorted(self._events)]
 
         # Each of these takes the place of the event's row with that key, if there is one.
@@ -253,9 +257,9 @@ class Context:
         gaps += self._blind_rows(live, explanations)
         yield from gaps
 
-        troubles = _Periods((row.fault.node, _period(row)) for row in incident_rows if row.fault and has_bar(row))
+        troubles = PeriodIndex((row.fault.node, _period(row)) for row in incident_rows if row.fault and has_bar(row))
         replacements |= _latency_rises(events, _lasting_rises(live), self._cut_rises, troubles)
-        silences = _Periods(("", _period(row)) for row in (*interruptions, *gaps))
+        silences = PeriodIndex(("", _period(row)) for row in (*interruptions, *gaps))
         is_redundant = self._redundancy_test(events, faults, silences)
         for row, body in events:
             if row.key not in replacements:
@@ -275,20 +279,20 @@ class Context:
         if live is not None:
             spans |= {span.since_ns: span.until_ns for span in live.blind_spans}
 
-        explained_periods = _Periods(("", _period(row)) for row in explanations)
+        explained_periods = PeriodIndex(("", _period(row)) for row in explanations)
         for since_ns, until_ns in spans.items():
             end_ns = until_ns or _NO_END
             if end_ns - since_ns >= SHORTEST_GAP_NS and not explained_periods.cover("", (since_ns, end_ns)):
                 yield self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
 
     def _redundancy_test(
-        self, events: Sequence[tuple[Row, Fact]], faults: _Periods, silences: _Periods
+        self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, silences: PeriodIndex
     ) -> Callable[[Row, Fact], bool]:
         """Return the test of whether an event adds nothing to another row."""
-        wins = _Periods((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._reported_wins.values())
+        wins = PeriodIndex((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._reported_wins.values())
         inferred_wins = [row for row, _body in events if row.is_election]
         repeated_keys = _repeated_wins([*self._reported_wins.values(), *inferred_wins])
-        crashes = _Periods((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
+        crashes = PeriodIndex((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
 
         def is_redundant(row: Row, body: Fact) -> bool:
             node = _name(row)
@@ -325,7 +329,7 @@ class Context:
         wins = [*self._reported_wins.values(), *(row for row, body in events if isinstance(body, LeaderChange))]
         won_terms = {row.term for row in wins}
         if None in won_terms:
-            wins_without_term = _Periods(("", _period(row)) for row in wins if row.term is None)
+            wins_without_term = PeriodIndex(("", _period(row)) for row in wins if row.term is None)
             rises = self._new_terms.values()
             won_terms |= {change.new_term for row, change in rises if wins_without_term.cover("", _period(row))}
 
@@ -343,7 +347,9 @@ class Context:
                 open_until_ns = 0
         return map(_election_row, elections)
 
-    def _disconnections(self, events: Sequence[tuple[Row, Fact]], faults: _Periods, *, is_live: bool) -> Iterator[Row]:
+    def _disconnections(
+        self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, *, is_live: bool
+    ) -> Iterator[Row]:
         """Yield one row for the connections that were lost together, unless faults of their nodes explain that."""
         groups: list[list[Row]] = []
         open_until_ns: dict[str, EpochNs] = {}  # further attempts belong to the same row
@@ -443,7 +449,7 @@ def _latency_rises(
     events: Iterable[tuple[Row, Fact]],
     lasting: Collection[LatencyRise],
     cut_ns: Mapping[LatencyRise, int],
-    faults: _Periods,
+    faults: PeriodIndex,
 ) -> Iterator[tuple[str, Row]]:
     """Yield (key of the replaced row, new row) per rise. It replaces the row of the message with the peak."""
     peaks: dict[object, Row] = {}

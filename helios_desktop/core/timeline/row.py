@@ -2,7 +2,7 @@
 
 import math
 import struct
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from enum import StrEnum
 from typing import Final, NamedTuple
 
@@ -225,16 +225,30 @@ class Query(Struct, frozen=True):
         kinds: The kinds to list; empty for the default (see `listed_kinds`).
         filter: The other conditions. A row with a duration is in every time range that it overlaps.
         is_bundled: A flood of the same error has only two rows per five minutes: see `Row.repeats`.
+        keys: Restricts the result to rows with these `Row.key` values; None for no restriction.
     """
 
     kinds: frozenset[RowKind] = frozenset()
     filter: EventFilter = EventFilter()
     is_bundled: bool = False
+    keys: frozenset[str] | None = None
 
     @property
     def listed_kinds(self) -> frozenset[RowKind]:
         """The chosen kinds. Without any, these are `DEFAULT_KINDS`, or all if the filter asks for certain types."""
         return self.kinds or (DEFAULT_KINDS if self.filter.types is None else ALL_KINDS)
+
+    def matches_key(self, row: Row) -> bool:
+        """Return whether the row passes the `keys` restriction."""
+        return self.keys is None or row.key in self.keys
+
+    def restricted_to(self, rows: Sequence[Row]) -> "Query":
+        """Return a query for a non-empty subset of this query's rows, with the time range that they span."""
+        since_ns = min(row.at_ns for row in rows)
+        last_ns = max(row.end_ns or row.until_ns for row in rows)
+        until_ns = None if any(row.is_lasting for row in rows) else last_ns + 1
+        event_filter = replace(self.filter, since_ns=since_ns, until_ns=until_ns)
+        return Query(self.kinds, event_filter, keys=frozenset(row.key for row in rows))
 
 
 def kind_of(event_type: str, *, is_derived: bool) -> RowKind:

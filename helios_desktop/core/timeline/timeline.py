@@ -381,11 +381,14 @@ class Timeline:
         """Return the rows of the index, and the others. `part` may have a shorter range than the query."""
         others = self._other_rows(query.listed_kinds, query.filter)
         others.sort(key=attrgetter("position"), reverse=is_backwards)
-        return self._index.rows(query, part, is_backwards=is_backwards), iter(others)
+        indexed_rows = self._index.rows(query, part, is_backwards=is_backwards)
+        return filter(query.matches_key, indexed_rows), filter(query.matches_key, others)
 
     def _periodic_rows(self, query: Query, part: EventFilter, *, is_backwards: bool) -> Iterator[tuple[Row, Event]]:
         if self._periodic is not None and RowKind.PERIODIC in query.listed_kinds:
-            yield from self._periodic.rows(part, is_backwards=is_backwards)
+            for row, event in self._periodic.rows(part, is_backwards=is_backwards):
+                if query.matches_key(row):
+                    yield row, event
 
     def _other_rows(self, kinds: Collection[RowKind], event_filter: EventFilter) -> list[Row]:
         rows = [row for row in self._others if row.kind in kinds]

@@ -22,7 +22,7 @@ from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.threads import Progress, in_thread
 from helios_desktop.core.timeline.filter_text import filter_text
-from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, RowKind
+from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, Row, RowKind
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import make_button
@@ -50,12 +50,21 @@ class ExportDialog(WritingDialog):
         tasks: Runs the counting, the preview and the writing.
         query: The preselected rows. The dialog also offers this query without its time range, and everything.
         parent: A widget of the window that the dialog belongs to.
+        selected_rows: The timeline selection, offered as *Selected rows* unless it is empty.
 
     Raises:
         ValueError: The view has no source.
     """
 
-    def __init__(self, view: ViewContext, tasks: Tasks, query: Query, parent: QWidget | None = None) -> None:
+    def __init__(
+        self,
+        view: ViewContext,
+        tasks: Tasks,
+        query: Query,
+        parent: QWidget | None = None,
+        *,
+        selected_rows: Sequence[Row] = (),
+    ) -> None:
         source = view.source
         if source is None:
             raise ValueError("there is nothing to export")
@@ -79,6 +88,8 @@ class ExportDialog(WritingDialog):
 
         query_without_range = replace(query, filter=replace(query.filter, since_ns=None, until_ns=None))
         self._queries = list(dict.fromkeys((query, query_without_range, Query(ALL_KINDS))))
+        if selected_rows:
+            self._queries.insert(1, query.restricted_to(selected_rows))
         self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
         self.counts = [make_label(kind="faint") for _query in self._queries]
 
@@ -277,6 +288,8 @@ class ExportDialog(WritingDialog):
 
 def _scope_text(query: Query, view: ViewContext) -> str:
     """Return what a query selects, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
+    if query.keys is not None:
+        return "Selected rows"
     if query == Query(ALL_KINDS):
         return "Everything recorded, with periodic messages and minor events"
 

@@ -231,7 +231,7 @@ class TimelinePanel(QWidget):
         """Open and return the export dialog for `query`, without waiting; None if no cluster or file is shown."""
         if self._view.source is None:
             return None
-        dialog = ExportDialog(self._view, self._tasks, self.query, self)
+        dialog = ExportDialog(self._view, self._tasks, self.query, self, selected_rows=self.rows.selected_rows())
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         dialog.open()
         return dialog

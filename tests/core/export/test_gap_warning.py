@@ -1,16 +1,23 @@
 """An export says when and why its first gap began."""
 
+import json
 from datetime import UTC
+from pathlib import Path
 
 import pytest
 
 from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import markdown_header
 from helios_desktop.core.export.meta import ExportMeta, gap_warning
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
 from helios_protocol.timestamps import NS
+from tests.support.fold_driver import THREE, three_live
+from tests.support.reports import real_recording, record
 
 
 @pytest.mark.parametrize(
@@ -49,3 +56,32 @@ def test_many_gaps_are_cut_and_deleted_events_are_counted() -> None:
         "  - and 3 more, which a JSON export lists",
         "  - Retention had deleted 4 older events.",
     ]
+
+
+def export_gaps(recording: Path) -> tuple[str, int]:
+    """Return the warning of a JSON export and the length of its `gaps` list."""
+    path = recording.with_suffix(".json")
+    result = write_export(path, EventSource(recording), ExportRequest(Format.JSON, 0), progress=lambda _done: None)
+    return result.warning, len(json.loads(path.read_bytes())[0]["gaps"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["go-leader-and-two-of-five-killed", "etcd-third-restart"])
+def test_downtime_is_listed_without_warning(tmp_path: Path, name: str) -> None:
+    assert export_gaps(real_recording(tmp_path, name)) == ("", 3)
+
+
+@pytest.mark.parametrize(("lost_nodes", "has_warning"), [(("node3",), False), (THREE, True)])
+def test_ongoing_disconnection(tmp_path: Path, lost_nodes: tuple[str, ...], *, has_warning: bool) -> None:
+    """One unreachable node is reported as a fault, but losing every connection leaves the monitor without data."""
+    driver = three_live()
+    for node in lost_nodes:
+        driver.phase(node, Phase.BACKOFF, Cause.UNREACHABLE, 1)
+    for index in range(1_000, 1_012):
+        driver.beat("node1", 1, index, but=lost_nodes)
+        driver.wait(5)
+
+    warning, gap_count = export_gaps(record(tmp_path / "a.helios", driver.observations))
+
+    assert bool(warning) is has_warning
+    assert gap_count == len(lost_nodes)

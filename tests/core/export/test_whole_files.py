@@ -1,5 +1,6 @@
 """Each format and the report, compared whole. After an intended change, copy the new file, and read the difference."""
 
+import json
 import os
 import re
 import shutil
@@ -19,7 +20,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import HELIOS_SOURCE, Cause, Phase
 from helios_desktop.core.system.version import program_version
 from helios_desktop.core.timeline.filter_text import parse_filter
-from helios_desktop.core.timeline.row import Query, RowKind
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.files import FIXTURES
 from tests.support.fold_driver import THREE, FoldDriver, three_live
@@ -126,3 +127,37 @@ def test_helios_gets_no_words_of_etcd(tmp_path: Path) -> None:
     assert WORDS_OF_ETCD.findall(report(record(tmp_path / "calm.helios", driver.observations)).one("body").text) == []
     steps = (step for rule in rules_for(HELIOS_SOURCE) for step in (*rule.advice, *(rule.review or ())))
     assert [step for step in steps if WORDS_OF_ETCD.search(step.what + step.why)] == []
+
+
+@pytest.mark.slow
+def test_selection_of_any_row_type(night: Path) -> None:
+    query = Query(ALL_KINDS)
+    with EventSource(night).open(query) as reader:
+        rows_by_type = {row.type: row for row, _event in reader.rows()}
+        assert rows_by_type.keys() >= {"start", "status", "fault", "pause", "note", "error"}
+
+        for row in rows_by_type.values():
+            selection = query.restricted_to([row])
+            assert [found for found, _event in reader.timeline.with_events(selection)] == [row]
+            assert reader.count(selection) == 1
+
+
+@pytest.mark.slow
+def test_metadata_describes_selection(night: Path) -> None:
+    source = EventSource(night)
+    with source.open(Query()) as reader:
+        first, _second, third = (row for row, _event in reader.rows() if row.type == "snapshot")
+    query = Query().restricted_to([first, third])
+
+    def export(file_format: Format) -> str:
+        path = night.with_name("selection")
+        write_export(path, source, ExportRequest(file_format, START_NS, query), progress=lambda _done: None)
+        return path.read_text("utf-8")
+
+    meta, *rows = json.loads(export(Format.JSON))
+    assert meta["filter"]["selected_rows"] == len(rows) == 2
+    assert len(export(Format.FRAMES).splitlines()) == 3
+
+    markdown = export(Format.MARKDOWN)
+    assert "- Filter: selected rows\n" in markdown
+    assert "leaves out: errors (3) and snapshots (1)." in markdown

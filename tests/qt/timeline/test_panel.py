@@ -404,3 +404,22 @@ def test_row_loses_its_grey_end_before_its_subject(points: int) -> None:
     needed = QFontMetricsF(font).horizontalAdvance(subject)
     assert fitted(subject, rest, font, font, needed + 1) == (subject, "")
     assert fitted(subject, rest, font, font, needed * 2)[0] == subject
+
+
+@pytest.mark.slow
+async def test_export_offers_selected_rows(driver: WindowDriver) -> None:
+    await driver.errors(["disk full", "timeout", "bad checksum"])
+    driver.click("disk full")
+    driver.click("bad checksum", Qt.KeyboardModifier.ControlModifier)
+
+    dialog = driver.panel.open_export()
+    assert dialog is not None
+    assert dialog.scopes[0].isChecked()
+    assert dialog.scopes[1].text() == "Selected rows"
+
+    user.click(dialog.scopes[1])
+    await until(lambda: dialog.size_note.text().startswith("2 rows"))
+    _header, first, second = dialog.preview.toPlainText().splitlines()
+    assert first.endswith("disk full")
+    assert second.endswith("bad checksum")
+    dialog.close()
