@@ -115,13 +115,12 @@ class _Failover:
         self._out = out
         self._feed = LiveFeed()
         self._timeline = Timeline()
-        self._started_ns = monitor.now_ns()
-        self._live_rows = Query(filter=EventFilter(since_ns=self._started_ns))
+        self._live_rows = Query(filter=EventFilter(since_ns=monitor.now_ns()))
         self._printed: set[tuple[str, bool]] = set()
 
     async def run(self) -> None:
         self._print(f"Connecting to {self._demo.gateway.url}, a simulated Raft cluster with five minutes of history …")
-        await self._wait_for("a healthy cluster", self._is_healthy)
+        await self._wait_for("a healthy cluster", _is_healthy)
         self._print("", *ClusterStatus(self._monitor.state).lines())
 
         leader = self._monitor.state.health.leader
@@ -133,12 +132,8 @@ class _Failover:
 
         self._print("", f"Restarting {leader} …")
         await self._demo.access.fault({"fault": "start", "node": leader})
-        await self._wait_for("the cluster to recover", self._is_healthy)
+        await self._wait_for("the cluster to recover", _is_healthy)
         self._print("", *ClusterStatus(self._monitor.state).lines())
-
-    def _is_healthy(self, state: ClusterState) -> bool:
-        has_recovered = all(incident.back_ns for incident in state.open_incidents)
-        return has_recovered and _is_replicating(state) and not ClusterStatus(state, self._started_ns).blockers()
 
     async def _wait_for(self, goal: str, condition: Callable[[ClusterState], bool]) -> None:
         """Stream the timeline until `condition` holds. Raises `DemoError` after `STEP_TIMEOUT_S`."""
@@ -178,6 +173,14 @@ def _is_replicating(state: ClusterState) -> bool:
     status = ClusterStatus(state)
     followers = [context.node for context in status.nodes if context.member.role is Role.FOLLOWER]
     return all(node.term == status.health.term and node.latency is not None for node in followers)
+
+
+def _is_healthy(state: ClusterState) -> bool:
+    # The simulated history has epoch 0, and says nothing about the live connections.
+    statuses = [observer.report.status for observer in state.active_observers]
+    is_live = all(status is not None and status.observation.epoch > 0 for status in statuses)
+    has_recovered = all(incident.back_ns for incident in state.open_incidents)
+    return is_live and has_recovered and _is_replicating(state) and not ClusterStatus(state).blockers()
 
 
 async def _save_screenshot(recording: Path, path: Path) -> None:

@@ -30,6 +30,8 @@ STALL_MS: Final = 300
 """A refresh that is later than this is logged: the window did not respond meanwhile."""
 _BACKOFF_FACTOR: Final = 4
 """Pause after a refresh that exceeds `STALL_MS`, as a multiple of its duration. Painting uses part of the pause."""
+_MAX_BACKOFF_MS: Final = 10_000
+"""Limits the pause if the process was suspended during a refresh."""
 _log = logging.getLogger(__name__)
 
 
@@ -120,7 +122,7 @@ class Pacer(QObject):
 
         # Back off after a slow refresh. Otherwise frames run back to back and starve the connections.
         refresh_ms = self._since_refresh.elapsed()
-        self._backoff_ms = refresh_ms * _BACKOFF_FACTOR if refresh_ms > STALL_MS else 0
+        self._backoff_ms = min(refresh_ms * _BACKOFF_FACTOR, _MAX_BACKOFF_MS) if refresh_ms > STALL_MS else 0
         age_ms = max(CALM_MS if self._is_calm else AGE_MS, self._backoff_ms)
         self._age_timer.start(age_ms)
         self._due_ms = min(self._due_ms, refresh_ms + age_ms)
