@@ -16,6 +16,7 @@ import socket
 import sys
 import tempfile
 import time
+from collections.abc import Collection
 from dataclasses import dataclass
 from multiprocessing.process import BaseProcess
 from pathlib import Path
@@ -38,6 +39,8 @@ class Cluster:
     first_port: int
     folder: Path
     secret: str
+    is_guide_only: bool = False
+    """Whether to send only what the Helios guide documents, without percentiles or per-follower latency."""
 
     def configuration(self, **options: Any) -> SyncObjConf:
         """Return the settings of PySyncObj, with timeouts that a busy machine does not exceed."""
@@ -54,10 +57,32 @@ class Cluster:
         )
 
 
+@dataclass(frozen=True)
+class RoundTrips:
+    """The number of responses from one follower, and the latest 100 round trips."""
+
+    count: int = 0
+    recent_ms: tuple[float, ...] = ()
+
+
+def latency_stats(links: Collection[RoundTrips]) -> dict[str, float]:
+    """Return the combined statistics of one or more followers, with nearest-rank percentiles."""
+    samples = sorted(ms for link in links for ms in link.recent_ms)
+    percentiles = {f"p{rank}_value_ms": samples[(len(samples) * rank - 1) // 100] for rank in (50, 90, 99)}
+    return {
+        "count": sum(link.count for link in links),
+        "avg_value_ms": sum(samples) / len(samples),
+        "min_value_ms": samples[0],
+        "max_value_ms": samples[-1],
+        **percentiles,
+    }
+
+
 class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no types
     """Measures the round trips of AppendEntries: the leader adds the time, and the follower sends it back."""
 
     totals: ClassVar[dict[str, float]] = {}
+    by_address: ClassVar[dict[str, RoundTrips]] = {}
     leaders_time: float | None = None
 
     def send(self, node: Any, message: dict[str, Any]) -> Any:
@@ -79,6 +104,10 @@ class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no ty
                 "min_value_ms": min(old.get("min_value_ms", took_ms), took_ms),
                 "max_value_ms": max(old.get("max_value_ms", took_ms), took_ms),
             }
+
+            link = self.by_address.get(node.id, RoundTrips())
+            link = RoundTrips(link.count + 1, (*link.recent_ms[-99:], took_ms))
+            TimedTransport.by_address = self.by_address | {node.id: link}
         super()._onMessageReceived(node, message)
 
 
@@ -126,8 +155,19 @@ class Node:
         }
 
     def latency(self) -> dict[str, Any] | None:
-        """Return the totals since the start; None if this node has never led."""
-        return {"aggregated": {"append_entries": TimedTransport.totals}} if TimedTransport.totals else None
+        """Return the round trips that this node has measured as the leader; None if there are none."""
+        if self.cluster.is_guide_only:
+            return {"aggregated": {"append_entries": TimedTransport.totals}} if TimedTransport.totals else None
+
+        # The writing client also answers AppendEntries, but is not a member.
+        names = self.cluster.names
+        links = {names[address]: link for address, link in TimedTransport.by_address.items() if address in names}
+        if not links:
+            return None
+        return {
+            "aggregated": {"append_entries": latency_stats(links.values())},
+            "peers": {name: {"append_entries": latency_stats([link])} for name, link in links.items()},
+        }
 
     def uptime(self) -> dict[str, Any]:
         """Return how long this process has run. The sum of all runs is not known."""
@@ -136,6 +176,8 @@ class Node:
 
     def state_changed(self, old: int, new: int) -> None:
         """Publish a new role. PySyncObj calls this from its thread, just before a candidate raises its term."""
+        TimedTransport.by_address = {}  # round trips from an earlier leadership are obsolete
+
         term = self.raft.raftCurrentTerm
         if STATES[new] == "Candidate":
             term += 1
@@ -259,6 +301,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--port", type=int, default=8080, help="the port of the first gateway (default: 8080)")
     parser.add_argument("--nodes", type=int, default=3, choices=range(1, 10), metavar="1-9", help="default: 3")
+    parser.add_argument("--guide-only", action="store_true", help="send no percentiles and no per-follower latency")
     options = parser.parse_args()
     if not 0 < options.port <= 65536 - options.nodes:
         parser.error(f"--port must be between 1 and {65536 - options.nodes}")
@@ -270,7 +313,7 @@ def main() -> None:
     say("Ctrl+C stops the cluster, and deletes its data.")
 
     with tempfile.TemporaryDirectory(prefix="pysyncobj-") as folder, contextlib.suppress(KeyboardInterrupt):
-        supervisor = Supervisor(Cluster(names, options.port, Path(folder), secrets.token_hex()))
+        supervisor = Supervisor(Cluster(names, options.port, Path(folder), secrets.token_hex(), options.guide_only))
         signal.signal(signal.SIGUSR1, supervisor.request_start)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, signal.default_int_handler)

@@ -46,7 +46,8 @@ class NodeGateway:
         status: Called every 5 s while a client is connected, and for each new client.
         admins: The password of each user who can watch and revoke logins.
         viewers: The password of each user who can only watch.
-        latency: Called every second while a client is connected. It returns None if nothing was measured.
+        latency: Called every second while a client is connected. It returns None if nothing was measured. Beyond
+            the guide, it can add percentiles and `peers`, which gives each follower a line in the latency graph.
         uptime: Called every 10 s while a client is connected.
         host: The address to listen on. Any other than loopback needs `tls` or `behind_proxy`.
         port: The port; 0 selects a free one.

@@ -263,6 +263,26 @@ async def test_rpc_without_a_mean_does_not_hide_the_others() -> None:
             assert (await received(connected, "latency"))["data"] == EXAMPLES["latency"]
 
 
+async def test_peer_latency_is_sent() -> None:
+    stats = EXAMPLES["latency"]["aggregated"]["append_entries"] | {f"p{rank}_value_ms": 3 for rank in (50, 90, 99)}
+    unmeasured = stats | {"avg_value_ms": math.nan}
+    peers = {2: {"append_entries": stats}, 3: {"append_entries": unmeasured}, 4: {"append_entries": None}}
+
+    with node_gateway(latency=lambda: {"aggregated": {"append_entries": stats}, "peers": peers}) as gateway:
+        async with client(gateway.url) as connected:
+            data = (await received(connected, "latency"))["data"]
+
+    assert data["aggregated"] == {"append_entries": stats}
+    assert data["peers"] == {"2": {"peer_id": "2", "append_entries": stats, "aggregated": stats}}
+
+
+def test_peer_latency_requires_percentiles() -> None:
+    latency = EXAMPLES["latency"] | {"peers": {"node2": EXAMPLES["latency"]["aggregated"]}}
+
+    with pytest.raises(ValueError, match="`p50_value_ms` is missing"), node_gateway(latency=lambda: latency):
+        pass
+
+
 async def test_client_that_connects_or_subscribes_later_gets_the_present_metrics() -> None:
     gateway = node_gateway()
     gateway.publish("custom_metrics", {"a": gauge(1), "b": gauge(2), "c": gauge(3)})

@@ -7,6 +7,7 @@ import signal
 import socket
 import time
 from collections.abc import Iterator
+from dataclasses import replace
 from importlib import import_module
 from pathlib import Path
 from types import SimpleNamespace
@@ -92,13 +93,15 @@ def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, mo
     delivered = list[str]()
     monkeypatch.setattr(example, "time", SimpleNamespace(monotonic=lambda: now_s))
     monkeypatch.setattr(example.TimedTransport, "totals", {})
+    monkeypatch.setattr(example.TimedTransport, "by_address", {})
+    node.cluster.names["follower:1"] = "node2"
     monkeypatch.setattr(example.TCPTransport, "send", lambda _self, _node, message: network.append(message))
     leader, follower = (example.TimedTransport(node.raft, None, []) for _ in range(2))
     leader.setOnMessageReceivedCallback(lambda _node, message: delivered.append(message["type"]))
 
-    def carry(sender: Any, message_type: str, receiver: Any) -> None:
+    def carry(sender: Any, message_type: str, receiver: Any, address: str = "follower:1") -> None:
         sender.send(None, {"type": message_type})
-        receiver._onMessageReceived(None, network.pop())
+        receiver._onMessageReceived(SimpleNamespace(id=address), network.pop())
 
     carry(follower, "next_node_idx", leader)  # without a time, like the answers of the client
     assert node.latency() is None
@@ -106,9 +109,15 @@ def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, mo
         carry(leader, "append_entries", follower)
         now_s += took_s
         carry(follower, "next_node_idx", leader)
+    carry(follower, "next_node_idx", leader, address="client")
+    assert delivered == ["next_node_idx"] * 5
+
     totals = {"count": 3, "avg_value_ms": 500, "min_value_ms": 250, "max_value_ms": 750}
-    assert node.latency() == {"aggregated": {"append_entries": totals}}
-    assert delivered == ["next_node_idx"] * 4
+    stats = {"append_entries": totals | {"p50_value_ms": 500, "p90_value_ms": 750, "p99_value_ms": 750}}
+    assert node.latency() == {"aggregated": stats, "peers": {"node2": stats}}
+
+    node.cluster = replace(node.cluster, is_guide_only=True)
+    assert node.latency() == {"aggregated": {"append_entries": totals | {"count": 4}}}
 
 
 @pytest.mark.slow

@@ -31,7 +31,8 @@ T = TypeVar("T")
 
 KEPT_STATUSES: Final = 8
 KEPT_MEASUREMENTS: Final = 16
-KEPT_COUNTS: Final = 9
+KEPT_COUNTS: Final = 15
+"""At one report per second and a heartbeat of 250 ms, this covers the 50 responses that renew a link's median."""
 RESERVED_FILES: Final = 150
 """etcd keeps so many open files for its data and its peers, so that clients never use up its limit."""
 _TREND_NS: Final = 3_600 * NS
@@ -263,6 +264,11 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     counts: tuple[RequestCounts, ...] = ()
     errors: int = 0
     refused_ns: EpochNs | None = None
+
+    @property
+    def is_latency_only(self) -> bool:
+        """Whether the report has round trips, but does not say if the peer still responds."""
+        return bool(self.counts) and self.quiet_ns is None and not self.is_failing
 
 
 class DiskWrites(Struct, frozen=True, gc=False):

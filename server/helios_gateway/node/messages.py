@@ -24,6 +24,7 @@ from helios_protocol.messages import (
     Body,
     Latency,
     Metric,
+    PeerLatency,
     Stats,
     labelled_name,
 )
@@ -38,6 +39,7 @@ _KEYS: Final = {
     "error": ("error",),
 }
 _STATS_KEYS: Final = ("count", "avg_value_ms", "min_value_ms", "max_value_ms")
+_PERCENTILE_KEYS: Final = ("p50_value_ms", "p90_value_ms", "p99_value_ms")
 _OPTIONAL_METRIC_KEYS: Final = ("help", "labels", "value", "count", "sum", "observations", "buckets")
 _NULLABLE: Final = {"last_applied", "total_sessions", "total_uptime", "peer_address", "size_bytes", "duration_ms"}
 _STATE: Final = "Leader|Follower|Candidate|Learner", "Leader, Follower, Candidate or Learner"
@@ -86,11 +88,22 @@ class Converter:
             return None
 
     def _latency(self, what: str, data: object) -> Latency | None:
+        fields = _fields(data, what, _KEYS[what], optional=("peers",))
+        aggregated = self._convert_each(_stats, what, fields["aggregated"])
+        # Without a time of the last contact, clients keep detecting a dead node by its gateway's silence.
+        peers = {
+            name: PeerLatency(name, append_entries=stats, aggregated=stats)
+            for name, stats in self._convert_each(_peer_stats, what, fields.get("peers")).items()
+        }
+        return Latency(aggregated, peers or None) if aggregated or peers else None
+
+    def _convert_each(self, convert: Callable[[str, object], Stats], what: str, data: object) -> dict[str, Stats]:
+        """Convert the statistics of each RPC or peer, skipping missing and invalid entries."""
         measured = {}
-        for rpc, given in _mapping(_fields(data, what, _KEYS[what])["aggregated"] or {}, what).items():
-            if given is not None and (stats := self._or_none(_stats, f"latency of {rpc!r}", given)):
-                measured[rpc] = stats
-        return Latency(measured) if measured else None
+        for name, given in _mapping(data or {}, what).items():
+            if given is not None and (stats := self._or_none(convert, f"{what} of {name!r}", given)):
+                measured[name] = stats
+        return measured
 
     def _metrics(self, what: str, data: object) -> dict[str, Any] | None:
         metrics: dict[str, Any] = {}
@@ -137,7 +150,14 @@ def _as_names(value: object) -> object:
 
 
 def _stats(what: str, data: object) -> Stats:
-    return msgspec.convert(_fields(data, what, _STATS_KEYS), Stats, strict=False)
+    return msgspec.convert(_fields(data, what, _STATS_KEYS, _PERCENTILE_KEYS), Stats, strict=False)
+
+
+def _peer_stats(what: str, data: object) -> Stats:
+    stats = _fields(data, what, ("append_entries",))["append_entries"]
+    if stats is None:
+        raise ValueError("`append_entries` cannot be None")
+    return msgspec.convert(_fields(stats, what, (*_STATS_KEYS, *_PERCENTILE_KEYS)), Stats, strict=False)
 
 
 def _metric(what: str, data: object) -> dict[str, Any]:

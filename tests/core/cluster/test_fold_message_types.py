@@ -31,5 +31,5 @@ def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:
     structs += [source.reader.memory for source in SOURCES.values()]
     fields = repr(sorted({kind.__struct_encode_fields__ for kind in structs}))
     # If this fails, raise FOLD_VERSION, and then update both numbers here.
-    assert FOLD_VERSION == 88
+    assert FOLD_VERSION == 89
     assert zlib.crc32(fields.encode()) == 3_179_257_658

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState, observers_by_node
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Observation, Phase
-from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, Role
+from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
@@ -248,14 +248,21 @@ class Evidence:
             self._contacts[node] = {} if observer is None else dict(self._find_contacts(observer))
         return self._contacts[node]
 
+    def contact_report(self, observer: ObserverState) -> Sourced[Mapping[str, Contact]] | None:
+        """Return an observer's report on its peers; None if it is stale or predates the node's current role."""
+        contacts = observer.report.contacts
+        role = observer.report.role
+        if contacts is None or role is None or contacts.at_ns < role.at_ns:
+            return None
+        is_stale = self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS))
+        return None if is_stale else contacts
+
     def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:
         report = observer.report
         timeout_ns = observer.capabilities.contact_timeout_ns
-        contacts = report.contacts
+        contacts = self.contact_report(observer)
         role = report.role
-        if contacts is None or role is None or contacts.at_ns < role.at_ns:
-            return
-        if self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS)):
+        if contacts is None or role is None:
             return
 
         since_ns = role.at_ns
@@ -269,6 +276,9 @@ class Evidence:
         asked_ns = report.term.at_ns - observer.valid_ns if is_asking and report.term is not None else None
 
         for peer, contact in contacts.value.items():
+            if contact.is_latency_only:
+                continue
+
             # No messages were due before both had their roles.
             silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
             is_overdue = silent_ns > timeout_ns

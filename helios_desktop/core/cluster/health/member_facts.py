@@ -493,6 +493,8 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
     """Return whether a leader never says which peers respond."""
     if leader.report.contacts is None or leader.report.role is None:
         return True
+    if any(contact.is_latency_only for contact in leader.report.contacts.value.values()):
+        return True
     if evidence.now_ns - leader.report.role.at_ns <= leader.valid_ns:
         return False  # its first report as leader is not due yet
     return all(contact.is_lost is None for contact in evidence.contacts(leader.node or "").values())

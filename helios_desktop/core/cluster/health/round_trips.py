@@ -11,7 +11,8 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.model.health import MemberHealth
-from helios_desktop.core.model.report import RequestCounts
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import RequestCounts, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
@@ -41,6 +42,7 @@ class Interval(NamedTuple):
         failed: How many requests failed in between.
         typical_ms: The typical round trip of the last hundred requests; 0 if unknown.
         is_slow: Whether `typical_ms` counts as slow for this link.
+        latest_report: The leader's most recent report on the link, as evidence for a finding.
     """
 
     since_ns: EpochNs
@@ -49,6 +51,7 @@ class Interval(NamedTuple):
     failed: int
     typical_ms: float
     is_slow: bool
+    latest_report: Observation
 
     @property
     def delay_ns(self) -> int:
@@ -72,16 +75,20 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
     """
     if leader not in evidence.valid_observers:
         return {}
-    report = evidence.valid_observers[leader].report
-    if report.contacts is None or report.role is None:
+    observer = evidence.valid_observers[leader]
+    contacts = evidence.contact_report(observer)
+    role = observer.report.role
+    if contacts is None or role is None or role.value is not Role.LEADER:
         return {}
 
     links = {}
-    for peer in evidence.contacts(leader):
-        counts = report.contacts.value[peer].counts
+    for peer, contact in contacts.value.items():
+        counts = contact.counts
         if len(counts) > 1 and peer in members and not members[peer].is_lost:
-            since_ns = max([report.role.at_ns, *_absences_ns(evidence, peer)])
-            links[peer] = [_interval(old, new) for old, new in pairwise(counts) if old.at_ns >= since_ns]
+            since_ns = max([role.at_ns, *_absences_ns(evidence, peer)])
+            links[peer] = [
+                _interval(old, new, contacts.observation) for old, new in pairwise(counts) if old.at_ns >= since_ns
+            ]
     return {peer: intervals for peer, intervals in links.items() if intervals}
 
 
@@ -92,7 +99,7 @@ def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
         yield evidence.valid_observers[peer].freshness.steady_ns or 0
 
 
-def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
+def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation) -> Interval:
     answered = new.answered - old.answered
     typical_ms = new.typical_ms if answered else 0
     threshold_ms = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS))
@@ -103,6 +110,7 @@ def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
         failed=new.failed - old.failed,
         typical_ms=typical_ms,
         is_slow=threshold_ms <= typical_ms < math.inf,
+        latest_report=latest_report,
     )
 
 

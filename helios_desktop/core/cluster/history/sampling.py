@@ -318,7 +318,11 @@ def _find_range_reporter(state: ClusterState) -> ObserverState | None:
 def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
     if after.reachable is False or after.connection_healthy is False:
         return False
-    return before is None or after.last_contact_unix is None or after.last_contact_unix != before.last_contact_unix
+    if before is None:
+        return True
+    if after.last_contact_unix is None:
+        return after.reachable or after != before  # a response would have raised a count
+    return after.last_contact_unix != before.last_contact_unix
 
 
 def _find_stand_in(state: ClusterState) -> ObserverState | None:

@@ -74,10 +74,7 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
 
 
 def _has_medians(latency: Latency) -> bool:
-    return any(
-        peer.aggregated and peer.aggregated.p50_value_ms is not None and peer.last_contact_unix is not None
-        for peer in (latency.peers or {}).values()
-    )
+    return any(peer.aggregated and peer.aggregated.p50_value_ms is not None for peer in (latency.peers or {}).values())
 
 
 def _medians(report: MemberReport, latency: Latency) -> Iterator[_Measurement]:

@@ -145,16 +145,17 @@ def apply_contacts(
         last_s = peer.last_contact_unix
         before = old_contacts.get(name, Contact())
         contact = _with_errors(before, peer, report.role.at_ns, observation.received_ns)
+        entries = peer.append_entries
+        if entries is None and name in by_rpc:
+            entries = by_rpc[name].append_entries
+        counts = _with_counts(before.counts, peer, entries, observation.received_ns)
+
         if last_s is None:
-            contacts[name] = contact
+            contacts[name] = replace(contact, counts=counts)
         elif last_s <= 0:
             contacts[name] = replace(contact, quiet_ns=0)
         else:
             last_ns = min(max(0, last_s * NS - offset_ns), observation.received_ns)
-            entries = peer.append_entries
-            if entries is None and name in by_rpc:
-                entries = by_rpc[name].append_entries
-            counts = _with_counts(before.counts, peer, entries, observation.received_ns)
             contacts[name] = replace(contact, contact_ns=last_ns, quiet_ns=last_ns, counts=counts)
     return replace(report, contacts=Sourced(contacts, observation))
 

@@ -149,7 +149,7 @@ def by_rest(p50: float, votes: int = 2) -> dict[str, Any]:
         "aggregated": calls(11, p50),
         "health_summary": {"healthy": 1, "unhealthy": 1, "total": 2},
         "peers": {
-            "node2": {"peer_id": "node2", "address": "", **kinds, "aggregated": calls(11, 3.0)},
+            "node2": {"peer_id": "node2", "reachable": True, "address": "", **kinds, "aggregated": calls(11, 3.0)},
             "node3": {"peer_id": "node3", "address": "", **never},
         },
     }

@@ -29,7 +29,7 @@ def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
             percent = max(1, round(100 * failed_share(intervals)))
             bad[peer] = Finding(
                 text=f"Up to {with_unit(percent, '%')} of the requests from {leader} to {peer} fail.",
-                evidence=facts.evidence.contacts(leader)[peer].observation,
+                evidence=intervals[-1].latest_report,
                 since_ns=lossy[0].since_ns,
                 is_probable=True,  # responses that come too late look the same
                 value=float(percent),

@@ -41,9 +41,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for peer, intervals in links.items():
         if slow := slow_intervals(intervals):
             ms = median(interval.typical_ms for interval in slow)
-            report = facts.evidence.contacts(leader)[peer]
+            report = slow[-1].latest_report
             since_ns = max(slow[0].since_ns - slow[0].delay_ns, intervals[0].since_ns)
-            bad[peer] = replace(slow_link(leader, peer, ms, report.observation, since_ns), lingers_ns=slow[-1].delay_ns)
+            bad[peer] = replace(slow_link(leader, peer, ms, report, since_ns), lingers_ns=slow[-1].delay_ns)
     # A link that is just below the limit does not clear the leader.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
     is_good = {peer: is_fast(intervals, good_ms) for peer, intervals in links.items()}
