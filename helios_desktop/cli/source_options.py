@@ -1,4 +1,4 @@
-"""SOURCE and its options: a live cluster and how to sign in, the demo cluster, or a recording."""
+"""SOURCE and its options: a live cluster and how to log in, the demo cluster, or a recording."""
 
 import inspect
 import sys

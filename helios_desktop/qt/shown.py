@@ -76,7 +76,7 @@ def source_of(shown: Shown) -> Monitor | Replay | None:
 
 
 def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -> bool:
-    """Return whether two sources have one history, as a cluster has before and after signing in again."""
+    """Return whether two sources have one history, as a cluster has before and after logging in again."""
     if source is None or other is None or source.recording_path != other.recording_path:
         return False
     return source.recording_path is not None or source.config == other.config

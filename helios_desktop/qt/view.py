@@ -67,7 +67,7 @@ class ViewContext(QObject):
     file_written = Signal(str, object)
     """The user has saved a file: the sentence that says so, and its `Path`."""
     notes_changed = Signal()
-    """The user has added, changed or deleted a bookmark."""
+    """The user has added, changed or deleted a note."""
     incident_changed = Signal()
     """The window shows another incident, or none."""
     description_changed = Signal()

@@ -97,7 +97,7 @@ class Viewpoint:
         if not is_same_cluster(old, new):
             return Viewpoint(shown)
         if new is not None and new is not old and new.recording_path is None:
-            # Without a journal, the events are numbered again after signing in.
+            # Without a journal, the events are numbered again after logging in.
             return replace(self, shown=shown).with_row(None)
         return replace(self, shown=shown)
 

@@ -98,7 +98,7 @@ helios-desktop doctor
 |---|---|
 | The window needs system libraries | run the command that the message names: it installs what is missing |
 | There is no display | specify a cluster to get a plain-text overview, or use `--screenshot FILE` |
-| No keyring found | install and unlock one, or sign in again at each start |
+| No keyring found | install and unlock one, or log in again at each start |
 | less than 1 GB free | free some space: until then, nothing is recorded |
 
 ## A bug report

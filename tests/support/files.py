@@ -17,7 +17,7 @@ def names_in(folder: Path) -> list[str]:
 
 
 def notes_in(path: Path) -> list[Note]:
-    """Return the bookmarks and notes of a recording."""
+    """Return the notes of a recording."""
     with JournalReader(path) as reader:
         return reader.notes()
 

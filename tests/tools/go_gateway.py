@@ -15,7 +15,7 @@ async def serve(port: int, mode: Mode) -> None:
         asyncio.get_running_loop().add_signal_handler(number, ended.set)
     async with FakeGoGateway(mode=mode, port=port) as gateway:
         print(f"Gateway at {gateway.url}", flush=True)
-        print("Sign in as admin, password admin123; or as viewer, password viewer123, who has no access.", flush=True)
+        print("Log in as admin, password admin123; or as viewer, password viewer123, who has no access.", flush=True)
         await ended.wait()
 
 

@@ -60,7 +60,7 @@ class ClusterConfig:
             simulated gateway supports that.
         first_members: The members to start with if `follows_members`.
         login_path: A URL path to try before the known login paths; "" for none.
-        last_username: Offered when the user signs in, if `credentials` have none.
+        last_username: Offered when the user logs in, if `credentials` have none.
         saved_id: The ID of the saved cluster, "" for none.
         begins_history: If this saved cluster has no history yet, it does not take over that of its addresses.
         former_addresses: The addresses before a change of the open cluster, by which its history is found.
@@ -138,7 +138,7 @@ class ClusterConfig:
 
     @property
     def lacks_login(self) -> bool:
-        """Whether the user must sign in before connecting: the servers use tokens, and the login lacks its password."""
+        """Whether the user must log in before connecting: the servers use tokens, and the login lacks its password."""
         return accepts_tokens(self.addresses) and self.credentials.has_login and not self.credentials.password
 
     # Credential scope

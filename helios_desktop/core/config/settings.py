@@ -69,7 +69,7 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
         Meta(ge=1, le=3650),
         setting_info(
             "Retention",
-            "Older data is deleted, except around bookmarks.",
+            "Older data is deleted, except around notes.",
             unit="days",
         ),
     ] = 7

@@ -60,7 +60,7 @@ class Manifest(Struct, frozen=True):
         observations: The number of observations.
         events: The number of events, including periodic messages.
         gaps: The missing periods, oldest first.
-        notes: The number of bookmarks and notes.
+        notes: The number of notes.
         program: The version that wrote the file; for a journal, the version of the last run.
         created_ns: When the file was saved; for a journal, when its first run began.
     """

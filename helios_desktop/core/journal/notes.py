@@ -1,4 +1,4 @@
-"""Bookmarks and notes on an event, a time or a range, and how they are stored."""
+"""Notes on an event, a time or a range, and how they are stored."""
 
 import re
 import sqlite3
@@ -16,7 +16,7 @@ COLUMNS: Final = "id, at_ns, until_ns, event, text, written_ns"
 
 
 class Note(Struct, frozen=True, gc=False):
-    """A note, or a bookmark if `text` is empty. Create it with `new_note`.
+    """A user's note, whose `text` can be empty. Create it with `new_note`.
 
     Attributes:
         id: Never changes. Saving a note with the same id replaces this note.
@@ -53,7 +53,7 @@ def new_note(
     """Return a new note, without saving it.
 
     Args:
-        text: The text, which `tidy_text` cleans; "" for a bookmark.
+        text: The text, which `tidy_text` cleans; can be empty.
         written_ns: The current time. The id is this time in microseconds.
         at_ns: The time that the note is about.
         until_ns: The end of a range; None for a single time.

@@ -128,7 +128,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "connection_rejected": EventType(
         Severity.CRITICAL,
         "The server rejected the login, so retrying will not help. "
-        "Sign in with other credentials, or ask for the admin role.",
+        "Log in with other credentials, or ask for the admin role.",
         synonyms="login denied unauthorized",
     ),
     "subscription": EventType(

@@ -294,7 +294,7 @@ class GatewayChecks:
             return ok("No username or token given: connecting without a login.")
         if credentials.has_login:
             path = session.observer.connection.login_path
-            return ok(f"Signed in at {path}." if path else "The server has no login: connecting without one.")
+            return ok(f"Logged in at {path}." if path else "The server has no login: connecting without one.")
 
         expires_ns = session.observer.connection.token_expires_at_ns
         now_ns = session.now_ns()
@@ -302,7 +302,7 @@ class GatewayChecks:
             return ok("Using the given token; when it expires is unknown.")
         if expires_ns <= now_ns:
             text = f"Using the given token; by this machine's clock it expired {age_text(now_ns - expires_ns)} ago."
-            return note(text, "Get a new token, or sign in with a username.")
+            return note(text, "Get a new token, or log in with a username.")
         return ok(f"Using the given token (JWT), valid for {age_text(expires_ns - now_ns)}.")
 
     async def try_socket(self) -> StepConclusion:

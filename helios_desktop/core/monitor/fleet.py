@@ -141,7 +141,7 @@ class Fleet:
         else:
             self._apply(opened, _merged(opened.config, config))
             if config.credentials.is_typed and opened.monitor is not None:
-                opened.monitor.reconnect_now()  # unlike an edit, signing in ends a Disconnect
+                opened.monitor.reconnect_now()  # unlike an edit, logging in ends a Disconnect
 
         await opened.is_ready.wait()
         return opened

@@ -564,7 +564,7 @@ class Monitor:
     # Recording
 
     def put_note(self, note: Note) -> None:
-        """Save a bookmark or note in the journal, if there is one. It replaces the one with the same ID."""
+        """Save a note in the journal, if there is one. It replaces the one with the same ID."""
         if self._journal is not None:
             self._journal.appender.put_note(note)
 

@@ -56,7 +56,7 @@ def parse_address(text: str) -> Address:
         others = "".join(f"{scheme}, " for other in SOURCES.values() for scheme in other.schemes)
         raise AddressError(f"Unsupported scheme “{name}”: use {others}http, https, ws or wss.")
     if _SECRET_KEY.search(text) is not None:
-        raise AddressError("An address must not contain a token or password: remove it, and sign in instead.")
+        raise AddressError("An address must not contain a token or password: remove it, and log in instead.")
 
     host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))
     path = _prefix(path)

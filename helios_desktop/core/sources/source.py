@@ -240,7 +240,7 @@ class GatewaySource(Source):
 
     Attributes:
         open_session: Prepares a session that can also subscribe, poll and download.
-        open_download: Signs in to download what a gateway has recorded, without a session. Raises `CallError`.
+        open_download: Logs in to download what a gateway has recorded, without a session. Raises `CallError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], GatewaySession]

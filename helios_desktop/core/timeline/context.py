@@ -99,8 +99,8 @@ def _no_data(since_ns: int, until_ns: int | None, reason: str) -> Row:
 
 
 def note_row(note: Note) -> Row:
-    """Return the row of a note or a bookmark."""
-    subject = one_line(note.text) or "Bookmark"
+    """Return the row of a note."""
+    subject = one_line(note.text) or "Note"
     row = Row(key=f"note {note.id}", at_ns=note.at_ns, kind=RowKind.NOTES, type="note", subject=subject, note=note)
     return row if note.until_ns is None else _with_end(row, note.until_ns)
 

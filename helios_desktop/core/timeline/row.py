@@ -98,7 +98,7 @@ class Row(Struct, frozen=True, kw_only=True):
         incident: The incident to which `fault` or `outage` belongs.
         fault: The fault of a `fault` row.
         outage: The outage of an `outage` or `pause` row.
-        note: The note or bookmark of a `note` row.
+        note: The note of a `note` row.
         repeats: The later events that it also stands for, if `Query.is_bundled`. Read them with `unbundled`.
     """
 

@@ -338,7 +338,7 @@ class Timeline:
         return [*self._context.reported_wins.values(), *(row for row in self._others if row.is_election)]
 
     def notes(self) -> list[Note]:
-        """Return all bookmarks and notes, oldest first."""
+        """Return all notes, oldest first."""
         return [row.note for row in self._others if row.note is not None]
 
     def event(self, number: int) -> Event | None:

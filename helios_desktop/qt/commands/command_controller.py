@@ -61,11 +61,11 @@ class CommandController:
         self.palette.set_theme(theme)
 
     def _own_actions(self) -> tuple[Action, ...]:
-        tip = "Search all actions, nodes, saved clusters and bookmarks"
+        tip = "Search all actions, nodes, saved clusters and notes"
         return (
             Action(
                 id=PALETTE,
-                title="Find &anything…",
+                title="&Search…",
                 run=self.palette.open,
                 place=MenuSection.SEARCH,
                 keys=SEARCH_KEYS,

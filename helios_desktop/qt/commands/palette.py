@@ -1,4 +1,4 @@
-"""The command palette: finds actions, nodes, clusters and bookmarks by a few letters."""
+"""The command palette: finds actions, nodes, clusters and notes by a few letters."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -375,8 +375,8 @@ class Palette(QFrame):
         self.setAccessibleName("Command palette")
 
         self.field.setProperty("kind", "bare")
-        self.field.setPlaceholderText("Find an action, a node, a cluster, a bookmark…")
-        self.field.setAccessibleName("Find anything")
+        self.field.setPlaceholderText("Search for an action, a node, a cluster, a note…")
+        self.field.setAccessibleName("Search")
         self.field.textChanged.connect(self._search)
 
         self.list.setProperty("kind", "bare")

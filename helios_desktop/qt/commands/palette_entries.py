@@ -274,11 +274,11 @@ def incident_entries(
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
-    """Yield an entry per bookmark, newest first. Its title is the first line of the note.
+    """Yield an entry per note, newest first. Its title is the first line of the text.
 
     Args:
         notes: In any order.
-        go_to: Called with the bookmark that the user picks.
+        go_to: Called with the note that the user picks.
         style: The time format.
     """
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
@@ -288,7 +288,7 @@ def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: Ti
         yield PaletteEntry(
             id=f"note.{note.id}",
             title=title,
-            group="Bookmarks",
+            group="Notes",
             run=partial(go_to, note),
             detail=detail,
             symbol="bookmark",

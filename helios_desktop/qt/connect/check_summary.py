@@ -24,7 +24,7 @@ _PHRASES: Final = {
     CheckStep.ADDRESS: ("{port} is open", "{port} cannot be reached"),
     CheckStep.TLS: ("Server certificate is trusted", "No trusted TLS connection"),
     CheckStep.CLIENT_CERTIFICATE: ("Client certificate is accepted", "etcd refused the client certificate"),
-    CheckStep.LOGIN: ("Signed in", "Cannot sign in"),
+    CheckStep.LOGIN: ("Logged in", "Cannot log in"),
     CheckStep.SOCKET: ("WebSocket is open", "WebSocket did not open"),
     CheckStep.STATUS: ("Status received", "No status received"),
     CheckStep.MEMBER_STATUS: ("Status received", "No status received"),

@@ -141,7 +141,7 @@ class ConnectController:
 
         Return without waiting. If another command of this controller runs, the dialog opens after that command.
         """
-        reason = "This address came from a link. Sign in only if you trust this server."
+        reason = "This address came from a link. Log in only if you trust this server."
         cluster = SavedCluster(id="", name="", addresses=(address,))
         self._start(partial(self._ask_and_connect, cluster, reason), can_wait=True)
 

@@ -508,7 +508,7 @@ class GraphCanvas(QWidget):
 
         steps = () if view.description is None else view.description.marks
         markers = [Marker(step.at_ns, f"{step.what} {step.more}".strip()) for step in steps]
-        markers += (Marker(note.at_ns, note.text or "Bookmark", is_note=True) for note in self.notes)
+        markers += (Marker(note.at_ns, note.text or "Note", is_note=True) for note in self.notes)
         markers = [marker for marker in markers if self.visible_time(marker.at_ns)]
 
         return GraphStyle(

@@ -35,11 +35,11 @@ _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.Dash
 
 
 class Marker(NamedTuple):
-    """A vertical line across the plots: a step of the incident in the side panel, or a bookmark.
+    """A vertical line across the plots: a step of the incident in the side panel, or a note.
 
     Attributes:
         text: The tool tip of the line.
-        is_note: The line marks a bookmark, and is dashed.
+        is_note: The line marks a note, and is dashed.
     """
 
     at_ns: EpochNs

@@ -1,1 +1,1 @@
-"""Bookmarks and notes, and opening and saving recordings and reports."""
+"""Notes, and opening and saving recordings and reports."""

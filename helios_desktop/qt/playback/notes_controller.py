@@ -1,4 +1,4 @@
-"""Bookmarks and notes: asks for the text, and saves them in the journal or in the shown recording."""
+"""Notes: asks for the text, and saves them in the journal or in the shown recording."""
 
 import asyncio
 import time
@@ -32,7 +32,7 @@ from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import Tasks
 
 _TEXT_PX: Final = 96
-_NOT_RECORDED: Final = "Bookmarks need a recording, and nothing is recorded for this cluster."
+_NOT_RECORDED: Final = "Notes need a recording, and nothing is recorded for this cluster."
 
 
 class _Text(QPlainTextEdit):
@@ -48,12 +48,12 @@ class _Text(QPlainTextEdit):
 
 
 class NoteDialog(ModalDialog):
-    """Asks for the note of a bookmark. Open it with `show_dialog`; if it is accepted, read `text`, which can be "".
+    """Asks for a note's text. Open it with `show_dialog`; if it is accepted, read `text`, which can be "".
 
     Args:
         parent: The window or dialog below this dialog.
         title: The text of the title bar.
-        on: What the bookmark refers to; see `instant_about`.
+        on: What the note refers to; see `instant_about`.
         text: The initial note.
         problem: Why the previous attempt to save failed; "" at first.
     """
@@ -65,7 +65,7 @@ class NoteDialog(ModalDialog):
         self.edit.setTabChangesFocus(True)
         self.edit.setFixedHeight(_TEXT_PX)
         self.edit.setAccessibleName("Note")
-        self.edit.setPlaceholderText("Optional note. Enter saves, Shift+Enter starts a new line.")
+        self.edit.setPlaceholderText("Optional text. Enter saves, Shift+Enter starts a new line.")
         self.edit.selectAll()
 
         self.on = make_note(on)
@@ -88,12 +88,12 @@ class NoteDialog(ModalDialog):
 
 
 def instant_about(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, style: TimeStyle) -> str:
-    """Return what a new bookmark refers to, as a line for its dialog.
+    """Return what a new note refers to, as a line for its dialog.
 
     Args:
-        at_ns: The time of the bookmark, or the start of its range.
+        at_ns: The time of the note, or the start of its range.
         until_ns: The end of the range; None for a single time.
-        summary: The summary of the bookmarked event; "" for none. With an event, `until_ns` is ignored.
+        summary: The summary of the annotated event; "" for none. With an event, `until_ns` is ignored.
         style: The time format.
     """
     at = date_time_text(at_ns, style, with_zone=True)
@@ -117,14 +117,14 @@ class _LoadedNotes(NamedTuple):
 
 
 class NotesController:
-    """Adds, changes and deletes bookmarks.
+    """Adds, changes and deletes notes.
 
     Args:
         window: The parent of the dialogs.
         tasks: Runs the dialogs and the work on files.
-        view: Supplies the journal or recording that has the bookmarks.
+        view: Supplies the journal or recording that has the notes.
         show_error: Shows an error message to the user.
-        go: Called with a bookmark that the user wants to see.
+        go: Called with a note that the user wants to see.
     """
 
     def __init__(
@@ -160,17 +160,17 @@ class NotesController:
         elif self.list.isVisible():
             self._tasks.start(self._load(self._path))
 
-    def bookmark(self, event: int | None, span: tuple[EpochNs, EpochNs | None] | None) -> None:
-        """Ask for a note and save a bookmark, in a task. Do nothing while another note is being asked for.
+    def add_note(self, event: int | None, span: tuple[EpochNs, EpochNs | None] | None) -> None:
+        """Ask for the text and save a note, in a task. Do nothing while another note is being asked for.
 
         Args:
             event: The number of the event to mark. If it is None or was deleted, `span` is marked.
             span: Start and end, without an end for a single time. None for the source's current time.
         """
-        self._start(partial(self._bookmark, event, span))
+        self._start(partial(self._add_note, event, span))
 
     def show_list(self) -> None:
-        """Open the list of bookmarks."""
+        """Open the list of notes."""
         path = self._path
         if path is None:
             self._show_error(_NOT_RECORDED)
@@ -192,7 +192,7 @@ class NotesController:
             if self._asking is asking:
                 self._asking = None
 
-    async def _bookmark(self, number: int | None, span: tuple[int, int | None] | None) -> None:
+    async def _add_note(self, number: int | None, span: tuple[int, int | None] | None) -> None:
         source = self._view.source
         path = self._path
         if source is None or path is None:
@@ -212,7 +212,7 @@ class NotesController:
         async def save(text: str) -> None:
             await self._save(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))
 
-        await self._ask("Bookmark this", instant_about(at_ns, until_ns, summary_text, self._view.times), "", save)
+        await self._ask("Add a note", instant_about(at_ns, until_ns, summary_text, self._view.times), "", save)
 
     async def _edit(self, note: Note) -> None:
         path = self._path
@@ -244,7 +244,7 @@ class NotesController:
         else:
             await in_thread(partial(add_note, path, note))
         if not await self._wait_until_saved(path, lambda notes: note in notes):
-            self._show_error(f"Bookmark not saved yet: cannot write {path}. Helios Desktop will try again.")
+            self._show_error(f"Note not saved yet: cannot write {path}. Helios Desktop will try again.")
 
     async def _ask(self, title: str, on: str, text: str, save: Callable[[str], Awaitable[None]]) -> None:
         """Ask for the text until it is saved or the user cancels, so that a failed write does not lose it."""

@@ -1,4 +1,4 @@
-"""The list of bookmarks and notes, in which the user can open, edit and remove them."""
+"""The list of notes, in which the user can open, edit and remove them."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -32,7 +32,7 @@ class NotesModel(QStandardItemModel):
 
         Args:
             notes: The notes, ordered by time.
-            summaries: The summaries of the bookmarked events, by event number.
+            summaries: The summaries of the annotated events, by event number.
             style: The time format. Relative times are shown as clock times.
         """
         style = clock_style(style)
@@ -44,7 +44,7 @@ class NotesModel(QStandardItemModel):
         self._style = style
         self.horizontalHeaderItem(0).setText(f"Time {zone_label(style, notes[0].at_ns)}" if notes else "Time")
         for note in notes:
-            texts = note.text.replace("\n", " ⏎ ") or "(bookmark)", note_about(note, summaries, style)
+            texts = note.text.replace("\n", " ⏎ ") or "(no text)", note_about(note, summaries, style)
             items = [QStandardItem(text) for text in (date_time_text(note.at_ns, style), *texts)]
             for item in items:
                 item.setToolTip(plain_tip(item.text()))
@@ -54,7 +54,7 @@ class NotesModel(QStandardItemModel):
 
 
 class NotesDialog(Dialog):
-    """Lists the bookmarks given to `show_notes`. Its signals ask the owner to go to, edit or remove a bookmark."""
+    """Lists the notes given to `show_notes`. Its signals ask the owner to go to, edit or remove a note."""
 
     chosen = Signal(object)
     """Enter or a double click: the `Note` to go to."""
@@ -64,11 +64,11 @@ class NotesDialog(Dialog):
     """The user wants to remove this `Note`."""
 
     def __init__(self, parent: QWidget | None = None) -> None:
-        super().__init__("Bookmarks and notes", parent, height=_HEIGHT_PX)
+        super().__init__("Notes", parent, height=_HEIGHT_PX)
         self._style = TimeStyle.UTC
         self.summaries: dict[int, str] = {}
         self.model = NotesModel()
-        self.table = DialogTable(self.model, "Bookmarks and notes by time")
+        self.table = DialogTable(self.model, "Notes by time")
         self.whole = make_note()
         self.go = make_button("Show on timeline", lambda: self._emit_selected(self.chosen))
         self.edit = make_button("Edit…", lambda: self._emit_selected(self.edit_requested))
@@ -106,7 +106,7 @@ class NotesDialog(Dialog):
         elif self.model.rows:
             show_text(self.whole, "Press Enter to show the selected one on the timeline.")
         else:
-            show_text(self.whole, "No bookmarks yet. To add one, choose “Bookmark this” in the Go menu.")
+            show_text(self.whole, "No notes yet. To add one, choose “Add a note” in the Go menu.")
 
     def _emit_selected(self, signal: Any) -> None:
         note = self._selected()
@@ -131,10 +131,10 @@ class NotesDialog(Dialog):
 
 
 def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
-    """Return what a bookmark refers to: the summary of its event, length and end of its range, or `this time`.
+    """Return what a note refers to: the summary of its event, length and end of its range, or `this time`.
 
     Args:
-        note: The bookmark.
+        note: The note.
         summaries: Summaries by event number. A missing event is described as deleted.
         style: The time format.
     """

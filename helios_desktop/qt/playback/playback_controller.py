@@ -1,4 +1,4 @@
-"""Adds bookmarks, and opens and saves recordings."""
+"""Adds notes, and opens and saves recordings."""
 
 from collections.abc import Callable
 from functools import partial
@@ -40,7 +40,7 @@ _FILTERS: Final = (
 
 
 class PlaybackController:
-    """The actions for recordings and bookmarks.
+    """The actions for recordings and notes.
 
     Args:
         host: Opens the files.
@@ -75,7 +75,7 @@ class PlaybackController:
         self.notes_controller = NotesController(window, tasks, view, show_error=show_error, go=self.go_to_note)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions for recordings and bookmarks."""
+        """Return the actions for recordings and notes."""
         return (
             Action(
                 id="recording.open",
@@ -104,25 +104,26 @@ class PlaybackController:
             ),
             Action(
                 id="notes.bookmark",
-                title="&Bookmark this…",
-                run=self._bookmark,
+                title="&Add a note…",
+                run=self._add_note,
                 place=MenuSection.NOTES,
                 keys="Ctrl+B",
                 needs=needs_data,
-                synonyms="note annotate mark",
+                synonyms="bookmark annotate mark",
             ),
             Action(
                 id="notes.list",
-                title="Book&marks and notes…",
+                title="N&otes…",
                 run=self.notes_controller.show_list,
                 place=MenuSection.NOTES,
                 keys="Ctrl+Shift+B",
                 needs=needs_history,
+                synonyms="bookmarks",
             ),
         )
 
     def go_to_note(self, note: Note) -> None:
-        """Select the time of a bookmark."""
+        """Select the time of a note."""
         self._graphs.pin_at(note.at_ns)
 
     def open(self, path: Path | None = None) -> None:
@@ -154,15 +155,15 @@ class PlaybackController:
         finally:
             dialog.deleteLater()
 
-    def _bookmark(self) -> None:
+    def _add_note(self) -> None:
         if (row := self._view.viewpoint.row) is not None and self._view.viewpoint.page == "inspector":
-            self.notes_controller.bookmark(row.event, (row.at_ns, None))
+            self.notes_controller.add_note(row.event, (row.at_ns, None))
         elif (description := self._view.description) is not None and not self._view.is_present:
-            self.notes_controller.bookmark(None, description.span_ns)
+            self.notes_controller.add_note(None, description.span_ns)
         elif self._selected_range is None and (at_ns := self._view.navigator.selected_ns) is not None:
-            self.notes_controller.bookmark(None, (at_ns, None))
+            self.notes_controller.add_note(None, (at_ns, None))
         else:
-            self.notes_controller.bookmark(None, self._selected_range)
+            self.notes_controller.add_note(None, self._selected_range)
 
     @property
     def _selected_range(self) -> RangeNs | None:

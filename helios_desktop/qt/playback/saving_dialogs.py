@@ -67,7 +67,7 @@ class FileKind:
 
 RECORDING: Final = FileKind(
     "Save a recording",
-    "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
+    "One file with all recorded data and notes. It never contains passwords or tokens.",
     RECORDING_SUFFIX,
 )
 REPORT: Final = FileKind(

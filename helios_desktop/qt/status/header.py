@@ -118,7 +118,7 @@ class Header(QFrame):
         self.wait = make_label(kind="faint")
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
-        self.sign_in = ToolButton("Sign in", kind="filled")
+        self.sign_in = ToolButton("Log in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
         # These are in the first line, because the advice about a connection needs the whole second one.
         self._connection_controls = (self.wait, self.reconnect, self.sign_in, self.edit)

@@ -75,13 +75,13 @@ class TimelinePanel(QWidget):
         return (
             Action(
                 id="timeline.find",
-                title="&Find in the timeline",
+                title="&Filter the timeline",
                 run=self.header.focus_search,
                 place=MenuSection.SEARCH,
                 keys="Ctrl+F; /",
-                tip="Search events and their raw messages",
+                tip="Filter by the text of events and their raw messages",
                 needs=needs_data,
-                synonyms="search filter grep log events",
+                synonyms="search find grep log events",
             ),
             Action(
                 id="timeline.enlarge",

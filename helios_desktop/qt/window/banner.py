@@ -78,7 +78,7 @@ class Banner(QFrame):
         self.label = QLabel()
         self.countdown = QLabel()
         self.reconnect = ToolButton("Reconnect now", kind="filled")
-        self.sign_in = ToolButton("Sign in", kind="filled")
+        self.sign_in = ToolButton("Log in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
         self.go_to = ToolButton("Show", kind="filled")
         self.addresses = GatewayField()
@@ -124,7 +124,7 @@ class Banner(QFrame):
             self.show_error("")
 
     def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
-        """Warn if a cluster other than the shown one needs the user to sign in.
+        """Warn if a cluster other than the shown one needs the user to log in.
 
         Args:
             clusters: All open clusters, with or without the shown one.
@@ -211,7 +211,7 @@ class Banner(QFrame):
             self._show_problem(problem)
         elif self._signed_out:
             names = names_text([other.shown_config.name for other in self._signed_out])
-            self._show(Health.DEGRADED, f"Not monitored until you sign in: {names}.", "", self.go_to)
+            self._show(Health.DEGRADED, f"Not monitored until you log in: {names}.", "", self.go_to)
         elif monitor is None or not self._show_offer(monitor):
             self.hide()
 

@@ -115,7 +115,7 @@ class Panels(QWidget):
         return (*self.timeline.create_actions(), *self.graph_actions.create_actions())
 
     def palette_sources(self, go_to_note: Callable[[Note], None]) -> tuple[Source, ...]:
-        """Return this page's sources of palette entries. `go_to_note` gets the bookmark that the user picks."""
+        """Return this page's sources of palette entries. `go_to_note` gets the note that the user picks."""
         view = self._view
         navigator = view.navigator
         timeline = self.timeline
@@ -181,7 +181,7 @@ class Panels(QWidget):
         self.timeline.scroll_to(message.received_ns, lambda row: (row.at_ns, row.observer, row.kind) == origin)
 
     def add_actions(self, commands: Commands) -> None:
-        """Add *Incident report*, *Copy as text* and *Bookmark* to the *Why?* page and the event details. Call it once.
+        """Add *Incident report*, *Copy as text* and *Add a note* to the *Why?* page and the event details. Call it once.
 
         The timeline's search field and its button *Enlarge* get the tool tips of their actions.
 
@@ -193,7 +193,7 @@ class Panels(QWidget):
         for page in (self.why, self.inspector):
             page.add_action("Incident report…", commands["recording.report"])
             page.add_button("Copy as text", page.copy_text)
-            page.add_action("Bookmark", commands["notes.bookmark"])
+            page.add_action("Add a note…", commands["notes.bookmark"])
 
     def _show_connection(self) -> None:
         """Open the node with the worst connection, or else a message that was not understood, or else the leader."""

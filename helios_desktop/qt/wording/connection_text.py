@@ -268,7 +268,7 @@ def _wait_text(wait_ns: int) -> str:
 def _rejected_text(cause: Cause) -> str:
     match cause:
         case Cause.BAD_CREDENTIALS | Cause.LOGIN_EXPIRED | Cause.REVOKED:
-            return "Sign in again"
+            return "Log in again"
         case Cause.NOT_ADMIN:
             return "Access denied (role required)"
         case Cause.PLAIN_TEXT:

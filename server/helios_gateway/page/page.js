@@ -59,7 +59,7 @@ async function renew() {
   if (!refreshToken) return false;
   try {
     const login = await post("api/auth/refresh", { refresh_token: refreshToken });
-    // The user may have signed out meanwhile.
+    // The user may have logged out meanwhile.
     if (sessionStorage.getItem(REFRESH) === refreshToken) accept(login);
     return true;
   } catch (error) {
@@ -215,7 +215,7 @@ async function reconnect() {
     await listClusters().catch(async (error) => {
       if (error.status === 403) next = () => askForLogin(FORBIDDEN);
       else if (error.status !== 401 || startEpoch !== epoch) throw error;
-      else if (!(await renew())) next = () => askForLogin("The session has ended. Sign in again.");
+      else if (!(await renew())) next = () => askForLogin("The session has ended. Log in again.");
     });
   } catch {
     next = onLost;

@@ -112,7 +112,7 @@ class Site:
         await self.fleet.reconfigure(self.cluster, replace(self.cluster.config, **changes))
 
     async def sign_in(self) -> None:
-        """Enter a token, as *Sign in* does."""
+        """Enter a token, as *Log in* does."""
         for server in self.servers.values():
             server.tokens.append("new")
         await self.fleet.open(replace(self.cluster.config, credentials=Credentials(token="new", is_typed=True)))
@@ -168,7 +168,7 @@ EDITS: dict[str, Action] = {
     "none": lambda site: site.advance(0),
     "name": lambda site: site.edit(name="orders"),
     "password": Site.change_password,
-    "sign in": Site.sign_in,
+    "log in": Site.sign_in,
     "tls": lambda site: site.edit(tls=Tls(skips_verify=True)),
     "added address": lambda site: site.edit(
         addresses=site.addresses(*NODES) + site.addresses("node1", host="localhost")

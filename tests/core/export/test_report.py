@@ -311,7 +311,7 @@ def test_notes_are_listed(tmp_path: Path) -> None:
     add_note(path, Note(3, start_ns - 90 * NS, None, None, "before it", start_ns))
     notes = section(report(path), "Notes")
     assert [note.text for note in notes.all("li")] == [
-        "08:00:02.0Bookmark until 08:00:09.0",
+        "08:00:02.0Note until 08:00:09.0",
         "08:00:05.0why <now>? unclear",
     ]
 

@@ -1,4 +1,4 @@
-"""Bookmarks and notes are saved, changed and deleted, by the recorder of a journal or directly in a file."""
+"""Notes are saved, changed and deleted, by the recorder of a journal or directly in a file."""
 
 import sqlite3
 from contextlib import closing

@@ -94,7 +94,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: FakeGoGateway) -> N
     results = await checked(gateway.url)
     assert outcomes(results) == ".s......"
     assert "127.0.0.1 is open" in results[CheckStep.ADDRESS].text
-    assert results[CheckStep.LOGIN].text == "Signed in at /api/v1/auth/login."
+    assert results[CheckStep.LOGIN].text == "Logged in at /api/v1/auth/login."
     assert results[CheckStep.STATUS].text == "node-1 is leader in term 1."
     assert "Helios gateway;" in results[CheckStep.DIALECT].text
     assert "status 1, status_update" in results[CheckStep.KINDS].text
@@ -107,7 +107,7 @@ async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
     async with guide_server.guide_server() as server:
         results = await checked(server.url)
     assert outcomes(results) == ".s....n.", "its clock stands still in 2024"
-    assert results[CheckStep.LOGIN].text == "Signed in at /api/auth/login."
+    assert results[CheckStep.LOGIN].text == "Logged in at /api/auth/login."
     assert results[CheckStep.STATUS].text == "node1 is leader in term 5."
     assert results[CheckStep.DIALECT].text.startswith("Documented API")
 

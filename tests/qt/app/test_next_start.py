@@ -75,7 +75,7 @@ async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: 
         async with start() as window:
             banner = window.panels.banner
             await sign_in(window, first)
-            await until(lambda: banner.text == f"Not monitored until you sign in: {second}.")
+            await until(lambda: banner.text == f"Not monitored until you log in: {second}.")
             click(banner.go_to)
             await sign_in(window, second)
             assert "Not monitored" not in banner.text

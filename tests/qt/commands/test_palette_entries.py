@@ -14,7 +14,7 @@ TITLES = [
     "Go live",
     "Pause",
     "Timeline",
-    "Find in the timeline",
+    "Filter the timeline",
     "Next problem",
     "Previous problem",
     "node1",

@@ -142,14 +142,14 @@ def test_arrows_step_from_sample_to_sample_within_the_range(panel: GraphsPanel) 
 
 
 @pytest.mark.slow
-def test_tool_tip_names_a_bookmark_or_a_gap_only_near_it(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_tool_tip_names_a_note_or_a_gap_only_near_it(panel: GraphsPanel, live: FakeCluster) -> None:
     live.wait(40)
     run(live, 20)
     panel.refresh()
     drawn(panel).show_rows([Note(1, (START_S + 20) * NS, None, None, "", 0)], ())
     assert any(marker.is_note for marker in drawn(panel).drawn[0].style.markers)
     values = "node2: 4 ms node3: 2 ms"
-    for second, text in (20, f"Bookmark {values}"), (25, values), (70, "No data"), (95, values):
+    for second, text in (20, f"Note {values}"), (25, values), (70, "No data"), (95, values):
         assert tip(panel, place(panel, START_S + second)) == text
     assert tip(panel, QPoint(20, 5)) == ""
 

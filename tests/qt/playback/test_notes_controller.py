@@ -1,4 +1,4 @@
-"""Bookmarks and notes: on an event, an instant or a range, in a live journal and in a recording."""
+"""Notes: on an event, an instant or a range, in a live journal and in a recording."""
 
 from pathlib import Path
 
@@ -30,7 +30,7 @@ def journal_of(fake: FakeCluster) -> Path:
 
 
 async def noted(window: MainWindow, text: str) -> None:
-    """Press B, and save the bookmark with this text."""
+    """Press B, and save the note with this text."""
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
     press(window, "Ctrl+B")
@@ -40,7 +40,7 @@ async def noted(window: MainWindow, text: str) -> None:
     await until(lambda: not dialog.isVisible())
 
 
-async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, fake: FakeCluster) -> None:
+async def test_note_on_the_present_of_a_live_cluster(window: MainWindow, fake: FakeCluster) -> None:
     await noted(window, "")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
@@ -50,9 +50,7 @@ async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, fak
     assert note.text == ""
 
 
-async def test_b_bookmarks_the_present_while_an_open_incident_is_explained(
-    window: MainWindow, fake: FakeCluster
-) -> None:
+async def test_note_on_the_present_while_an_open_incident_is_explained(window: MainWindow, fake: FakeCluster) -> None:
     for _period in range(4):
         fake.wait(5)
         fake.frame("node1", "error", STOPPED)
@@ -66,7 +64,7 @@ async def test_b_bookmarks_the_present_while_an_open_incident_is_explained(
     assert (note.at_ns, note.until_ns) == (fake.now_ns, None)
 
 
-async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fake: FakeCluster) -> None:
+async def test_note_on_the_selected_event_at_its_time(window: MainWindow, fake: FakeCluster) -> None:
     (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
     press(window, "Ctrl+B")
@@ -81,7 +79,7 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, fa
     assert note.text == "Here\nit began"
 
 
-async def test_b_bookmarks_the_selected_range(window: MainWindow, fake: FakeCluster) -> None:
+async def test_note_on_the_selected_range(window: MainWindow, fake: FakeCluster) -> None:
     window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
     chosen = drawn(window.panels.charts).visible_ns()
     await noted(window, "all of it")
@@ -104,7 +102,7 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
     assert notes_in(journal_of(fake)) == []
 
 
-async def test_cancel_saves_no_bookmark(window: MainWindow, fake: FakeCluster) -> None:
+async def test_cancel_saves_no_note(window: MainWindow, fake: FakeCluster) -> None:
     press(window, "Ctrl+B")
     dialog = await opened(window, NoteDialog)
     dialog.reject()
@@ -113,7 +111,7 @@ async def test_cancel_saves_no_bookmark(window: MainWindow, fake: FakeCluster) -
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
 
 
-async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, fake: FakeCluster) -> None:
+async def test_notes_are_listed_edited_removed_and_opened(window: MainWindow, fake: FakeCluster) -> None:
     (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
     await noted(window, "lost")
@@ -135,7 +133,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     click(notes.remove)
     await until(lambda: notes.model.rows == [])
     assert notes_in(journal_of(fake)) == []
-    assert "No bookmarks yet" in notes.whole.text()
+    assert "No notes yet" in notes.whole.text()
 
 
 async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow) -> None:
@@ -146,7 +144,7 @@ async def test_note_is_on_the_graphs_of_its_cluster_only(window: MainWindow) -> 
     assert not charts.notes
 
 
-async def test_bookmarks_need_a_recording(window: MainWindow) -> None:
+async def test_notes_need_a_recording(window: MainWindow) -> None:
     show(window.view, FakeCluster().monitor)
     press(window, "Ctrl+B")
     await until(window.panels.banner.isVisible)

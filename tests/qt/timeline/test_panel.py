@@ -238,7 +238,7 @@ async def test_previous_incident_is_opened_and_its_row_selected(past: WindowDriv
 
 
 @pytest.mark.slow
-async def test_bookmark_is_a_row_at_the_selected_time(past: WindowDriver) -> None:
+async def test_note_is_a_row_at_the_selected_time(past: WindowDriver) -> None:
     past.click("Recording started")
     selected = past.rows.current
     assert selected is not None

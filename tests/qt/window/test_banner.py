@@ -80,7 +80,7 @@ def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, clus
     banner = banner_of(qtbot, cluster.fake)
     assert banner.sign_in.isHidden() is False
     assert banner.reconnect.isHidden() is True
-    assert "sign in again" in banner.text.lower()
+    assert "log in again" in banner.text.lower()
 
 
 def test_details_can_be_copied(qtbot: QtBot, cluster: FakeGoCluster) -> None:
@@ -190,7 +190,7 @@ def test_numeric_id_is_not_looked_for_in_the_address() -> None:
 
 @pytest.mark.parametrize(
     ("phase", "cause", "buttons"),
-    [(Phase.BACKOFF, Cause.TOO_MANY_LOGINS, []), (Phase.REJECTED, Cause.TLS, ["Reconnect now", "Sign in"])],
+    [(Phase.BACKOFF, Cause.TOO_MANY_LOGINS, []), (Phase.REJECTED, Cause.TLS, ["Reconnect now", "Log in"])],
 )
 def test_only_what_can_help_is_offered(
     qtbot: QtBot, cluster: FakeGoCluster, phase: Phase, cause: Cause, buttons: list[str]

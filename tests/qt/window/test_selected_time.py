@@ -334,7 +334,7 @@ async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow,
 
 
 @pytest.mark.slow
-async def test_bookmark_leads_to_its_time(window: MainWindow, minute: FakeCluster) -> None:
+async def test_note_leads_to_its_time(window: MainWindow, minute: FakeCluster) -> None:
     click_time(window, START_S + 20)
     press(window, "Ctrl+B")
     dialog = await opened(window, NoteDialog)

@@ -69,9 +69,9 @@ def test_reconnect_countdown_follows_the_clock(live: FakeCluster) -> None:
 @pytest.mark.parametrize(
     ("cause", "text", "asks"),
     [
-        (Cause.BAD_CREDENTIALS, "Sign in again", True),
-        (Cause.LOGIN_EXPIRED, "Sign in again", True),
-        (Cause.REVOKED, "Sign in again", True),
+        (Cause.BAD_CREDENTIALS, "Log in again", True),
+        (Cause.LOGIN_EXPIRED, "Log in again", True),
+        (Cause.REVOKED, "Log in again", True),
         (Cause.NOT_ADMIN, "Access denied (role required)", True),
         (Cause.TLS, "Not connected (TLS)", False),
         (Cause.NOT_HELIOS, "Not connected", False),

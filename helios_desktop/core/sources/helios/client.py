@@ -376,11 +376,11 @@ class GatewayClient:
 
 @asynccontextmanager
 async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
-    """Sign in to a gateway, to download parts of its recording within the `async with` block.
+    """Log in to a gateway, to download parts of its recording within the `async with` block.
 
     Yields:
         `download(since_ns, until_ns, path)`, which writes a time range to a file. It returns False if nothing was
-        recorded in that range. If the token is refused and there is a username, it signs in again.
+        recorded in that range. If the token is refused and there is a username, it logs in again.
 
     Raises:
         CallError: The login or a download failed.

@@ -15,7 +15,7 @@ _BYPASS: Final = (
     "If a proxy wants its own login, such as single sign-on, use an address or a tunnel that bypasses it, or ask its "
     "administrator for an exception."
 )
-_SIGN_IN_AGAIN: Final = "Use a new token, or sign in with a username and a password."
+_SIGN_IN_AGAIN: Final = "Use a new token, or log in with a username and a password."
 _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 
 
@@ -64,15 +64,15 @@ MESSAGES: Final = {
         "Use https://, or allow an unencrypted connection to this host.",
         "your password or token would be sent unencrypted",
     ),
-    Cause.BAD_CREDENTIALS: Texts("Login failed", "Check them, and sign in again.", "wrong username, password or token"),
+    Cause.BAD_CREDENTIALS: Texts("Login failed", "Check them, and log in again.", "wrong username, password or token"),
     Cause.TOO_MANY_LOGINS: Texts("Too many failed logins", "Wait a few minutes, then try again."),
     Cause.REST_REFUSED: Texts(
         "The {server} refuses REST requests, so some data is missing",
-        "Sign in again. If that does not help, check that this user is an administrator.",
+        "Log in again. If that does not help, check that this user is an administrator.",
     ),
     Cause.NOT_ADMIN: Texts(
         "Access denied",
-        "Sign in as an administrator.",
+        "Log in as an administrator.",
         "this {server} requires the admin role",
     ),
     Cause.NOT_FOUND: Texts(
@@ -102,11 +102,11 @@ MESSAGES: Final = {
         "If it persists, check the {server}'s log.",
     ),
     Cause.SERVER_CLOSED: Texts("The {server} closed the connection", "If it persists, check the {server}'s log."),
-    Cause.LOGIN_EXPIRED: Texts("Your session expired", "Sign in again."),
+    Cause.LOGIN_EXPIRED: Texts("Your session expired", "Log in again."),
     Cause.REVOKED: Texts(
         "Your session was revoked",
-        "Sign in again. If that fails, ask the {server}'s administrator.",
-        "signed out elsewhere, or access removed",
+        "Log in again. If that fails, ask the {server}'s administrator.",
+        "logged out elsewhere, or access removed",
     ),
     Cause.TOO_SLOW: Texts(
         "Disconnected",
@@ -187,12 +187,12 @@ _DIAGNOSED: Final = {
         "Check that the tunnel still works, and then that the {server} is running.",
     ),
     Diagnosis.LOGIN_REQUIRED: Texts(
-        "The {server} requires a login", "Sign in with a username (--user) or a token (HELIOS_TOKEN)."
+        "The {server} requires a login", "Log in with a username (--user) or a token (HELIOS_TOKEN)."
     ),
     Diagnosis.TOKEN_EXPIRED: Texts("The token has expired", _SIGN_IN_AGAIN),
     Diagnosis.TOKEN_REFUSED: Texts("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
     Diagnosis.NEW_TOKEN_REFUSED: Texts(
-        "Signed in, but the new token was refused",
+        "Logged in, but the new token was refused",
         "A proxy may not pass on the Authorization header, or a load balancer may need sticky sessions.",
     ),
     Diagnosis.UPGRADE_REFUSED: Texts(
