@@ -101,14 +101,11 @@ class Mutes:
     def _update_file(self, change: Callable[[list[_Mute]], list[_Mute]]) -> None:
         self.problem = ""
         try:
-            with file_lock(self._path, OSError):
+            with file_lock(self._path, lambda reason, advice: OSError(f"{reason}. {advice}")):
                 mutes = change(_read(self._path))
                 write_atomically(self._path, msgspec.json.encode(mutes))
         except OSError as error:
-            self.problem = (
-                f"The change of the mute lasts only until you quit: {error}. "
-                f"Make sure that {self._path.parent} is writable and has free space."
-            )
+            self.problem = f"The change of the mute lasts only until you quit: cannot write {self._path}: {error}"
             _log.error("%s", self.problem)
 
 

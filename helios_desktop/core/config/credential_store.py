@@ -182,8 +182,8 @@ class CredentialStore:
             write_atomically(self._legacy_path, msgspec.json.encode(scopes))
             return scopes[saved_id]
 
-    def _write_error(self, reason: str) -> SavedClusterError:
-        return SavedClusterError(f"Cannot write {self._legacy_path}: {reason}. Check its permissions and the disk.")
+    def _write_error(self, reason: str, advice: str) -> SavedClusterError:
+        return SavedClusterError(f"Cannot write {self._legacy_path}: {reason}. {advice}")
 
 
 def _approved_destinations(cluster: SavedCluster, credentials: Credentials) -> frozenset[Destination]:

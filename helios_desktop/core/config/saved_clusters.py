@@ -267,8 +267,8 @@ class SavedClusters:
         except FileError as error:
             raise SavedClusterError(str(error)) from None
 
-    def _write_error(self, reason: str) -> SavedClusterError:
-        message = f"Cannot write {self.path}: {reason}. The saved clusters were not changed; check the permissions."
+    def _write_error(self, reason: str, advice: str) -> SavedClusterError:
+        message = f"Cannot write {self.path}: {reason}. The saved clusters were not changed. {advice}"
         return SavedClusterError(message)
 
 

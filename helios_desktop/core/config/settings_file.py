@@ -65,7 +65,7 @@ class SettingsFile:
         setting = settings_of(Settings)[path]
         if not is_valid(path, setting.as_toml(value), Settings):
             raise SettingsError(f"The value must be {setting.wanted}.")
-        with file_lock(self.path, self._permission_error):
+        with file_lock(self.path, self._error):
             try:
                 changed = with_setting(
                     read_config_text(self.path) or example_text(Settings, INTRODUCTION), setting, value
@@ -73,7 +73,7 @@ class SettingsFile:
             except FileError as error:
                 raise SettingsError(str(error)) from None
             except EditError as error:
-                raise self._error(f"{error}; fix it in an editor") from None
+                raise self._error(str(error), "Fix it in an editor.") from None
             write_atomically(self.path, changed.encode())
 
     def begin(self) -> None:
@@ -82,15 +82,12 @@ class SettingsFile:
         Raises:
             SettingsError: `settings.toml` cannot be locked or written.
         """
-        with file_lock(self.path, self._permission_error):
+        with file_lock(self.path, self._error):
             if not self.path.exists():
                 write_atomically(self.path, example_text(Settings, INTRODUCTION).encode())
 
-    def _permission_error(self, reason: str) -> SettingsError:
-        return self._error(f"{reason}; check the folder's permissions")
-
-    def _error(self, reason: str) -> SettingsError:
-        return SettingsError(f"Cannot change {self.path}: {reason}. The file was not changed.")
+    def _error(self, reason: str, advice: str) -> SettingsError:
+        return SettingsError(f"Cannot change {self.path}: {reason}. The file was not changed. {advice}")
 
 
 def with_setting(text: str, setting: Setting, value: object) -> str:

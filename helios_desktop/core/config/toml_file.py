@@ -11,6 +11,7 @@ from typing import Any, Final
 
 import platformdirs
 
+from helios_desktop.core.system.atomic_file import DISK_FULL
 from helios_system.root import UntrustedError, check_trusted, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
@@ -87,13 +88,13 @@ def read_config_text(path: Path, *, must_exist: bool = False) -> str:
 
 
 @contextlib.contextmanager
-def file_lock(path: Path, make_error: Callable[[str], Exception]) -> Iterator[None]:
+def file_lock(path: Path, make_error: Callable[[str, str], Exception]) -> Iterator[None]:
     """Let one program at a time read the file, change it and write it back.
 
     Args:
         path: The file to protect. Its folder is created if needed.
-        make_error: Makes the exception to raise from the reason of any OSError, also one in the `with` block, or a wait
-            of more than `LOCK_TIMEOUT_S`.
+        make_error: Makes the exception to raise from a reason and a sentence of advice. Called for any OSError, also
+            one in the `with` block, and after waiting for more than `LOCK_TIMEOUT_S`.
     """
     from filelock import FileLock  # noqa: PLC0415 - rarely needed, and it would slow down the start
 
@@ -103,7 +104,9 @@ def file_lock(path: Path, make_error: Callable[[str], Exception]) -> Iterator[No
         with FileLock(resolve_output(path.with_name(f".{path.name}.lock")), timeout=LOCK_TIMEOUT_S):
             yield
     except OSError as error:
-        raise make_error(error.strerror or str(error)) from None
+        if error.errno in DISK_FULL:
+            raise make_error("the disk is full", "Free some space, and try again.") from None
+        raise make_error(error.strerror or str(error), "Check the folder's permissions.") from None
 
 
 def parse(text: str) -> dict[str, Any]:

@@ -9,7 +9,7 @@ from typing import IO, Final, Self
 from helios_desktop.core.system.files import LOCK, PARTS, is_locked, temporary_sibling
 from helios_system.root import keep_permissions, resolve_output
 
-_DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
+DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 _NO_PERMISSION: Final = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})
 _NOT_FOUND: Final = frozenset({errno.ENOENT, errno.ENOTDIR})
 
@@ -106,7 +106,7 @@ def check_not_source(path: Path, source: Path) -> None:
 def write_error(path: Path, error: OSError) -> ExportError:
     """Return the error to show after writing to `path` failed."""
     reason = error.strerror or str(error)
-    if error.errno in _DISK_FULL:
+    if error.errno in DISK_FULL:
         message = f"Cannot write {path}: the disk is full. Free some space, or choose another folder."
     elif error.errno in _NO_PERMISSION:
         message = f"Cannot write {path}: {reason}. Choose another folder, or check permissions."

@@ -1,8 +1,10 @@
 """The file of the saved clusters: edited by people and by the program, with mistakes, and removals that are undone."""
 
+import errno
 import os
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from hypothesis import given
@@ -377,3 +379,11 @@ def test_duplicate_names_in_the_file_do_not_prevent_other_changes(tmp_path: Path
     assert names(saved_clusters) == ["Production", "Production", "Mine"]
     with pytest.raises(SavedClusterError, match="already"):
         saved_clusters.save(replace(dev, name="production"))
+
+
+@pytest.mark.parametrize(("code", "advice"), [(errno.ENOSPC, "Free some space"), (errno.EACCES, "permissions")])
+def test_write_advice_matches_cause(tmp_path: Path, code: int, advice: str) -> None:
+    saved_clusters = write(tmp_path, BY_HAND)
+    error = OSError(code, os.strerror(code))
+    with mock.patch.object(Path, "replace", side_effect=error), pytest.raises(SavedClusterError, match=advice):
+        saved_clusters.remove("dev")
