@@ -83,7 +83,7 @@ def needs_history(context: ActionContext) -> str:
 class MenuSection(Enum):
     """A group of actions in a menu. `commands.MENUS` defines their order."""
 
-    CONNECT = auto()
+    DEMO = auto()
     CLUSTERS = auto()
     SAVED = auto()
     RECORDINGS = auto()
@@ -121,6 +121,7 @@ class Action:
         is_on: Makes the action checkable, and returns whether it is checked. Called each time the action is shown.
         synonyms: Other search terms, separated by spaces.
         is_for_etcd: The menus leave the action out while a Helios cluster is shown. The palette still finds it.
+        is_in_menu: False if a visible control does the same. The action keeps its shortcuts and its palette entry.
     """
 
     id: str
@@ -134,6 +135,7 @@ class Action:
     is_on: Callable[[], bool] | None = None
     synonyms: str = ""
     is_for_etcd: bool = False
+    is_in_menu: bool = True
 
 
 def plain_title(title: str) -> str:

@@ -18,7 +18,7 @@ from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 MENUS: Final = {
-    "&File": (MenuSection.CONNECT, MenuSection.RECORDINGS, MenuSection.CLOSE, MenuSection.PROGRAM),
+    "&File": (MenuSection.RECORDINGS, MenuSection.CLOSE, MenuSection.PROGRAM),
     "&View": (
         MenuSection.PAUSE,
         MenuSection.GRAPHS,
@@ -28,7 +28,7 @@ MENUS: Final = {
         MenuSection.THEME,
         MenuSection.TIMES,
     ),
-    "&Cluster": (MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.CONNECTION, MenuSection.ALERTS),
+    "&Cluster": (MenuSection.CONNECTION, MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.DEMO, MenuSection.ALERTS),
     "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
     "&Help": (MenuSection.HELP,),
 }
@@ -38,6 +38,7 @@ SUBMENUS: Final = {
     MenuSection.SUBSCRIPTIONS: "Su&bscriptions",
     MenuSection.THEME: "&Theme",
     MenuSection.TIMES: "T&imes",
+    MenuSection.ALERTS: "Mu&te alerts",
 }
 SEARCH_KEYS: Final = "Ctrl+K"
 _MENU_ROLES: Final = {
@@ -150,7 +151,6 @@ class Menus:
         self._open_saved = open_saved
         for name, sections in MENUS.items():
             menu = window.menuBar().addMenu(name)
-            menu.setToolTipsVisible(True)
             menu.aboutToShow.connect(commands.update_checks)
             for place in sections:
                 if place in SUBMENUS:
@@ -171,4 +171,6 @@ class Menus:
         self.saved.setEnabled(not self.saved.isEmpty())
 
     def _fill(self, menu: QMenu, place: MenuSection) -> None:
-        menu.addActions([self._commands[action.id] for action in self._commands if action.place is place])
+        actions = (action for action in self._commands if action.place is place and action.is_in_menu)
+        menu.addActions([self._commands[action.id] for action in actions])
+        menu.setToolTipsVisible(True)

@@ -146,13 +146,13 @@ Source = Callable[[], Iterable[PaletteEntry]]
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
     """Yield an entry per action, except the one that opens the palette.
 
-    They are in the order of the menus, but the Cluster menu comes after View and Go, so that an accidental Enter does
-    not switch to another cluster.
+    They are in the order of the menus, but the File menu comes just before Help, so that an accidental Enter does
+    not open a recording.
     """
     commands.update_checks()
     menus = {place: name for name, sections in MENUS.items() for place in sections} | SUBMENUS
-    clusters, *daily, about = MENUS.values()
-    places = [place for within in (*daily, clusters, about) for place in within]
+    files, *daily, about = MENUS.values()
+    places = [place for within in (*daily, files, about) for place in within]
     for action in sorted(commands, key=lambda action: places.index(action.place)):
         if action.id == PALETTE:
             continue

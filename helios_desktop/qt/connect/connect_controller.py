@@ -82,7 +82,7 @@ class ConnectController:
             "cluster.demo",
             "Try the &demo cluster",
             self.start_demo,
-            MenuSection.CLUSTERS,
+            MenuSection.DEMO,
             keys="Ctrl+D",
             synonyms="simulation example",
         )
@@ -90,7 +90,7 @@ class ConnectController:
             "cluster.connect",
             "&Connect to a cluster…",
             self.ask,
-            MenuSection.CONNECT,
+            MenuSection.CONNECTION,
             keys="Ctrl+N",
             synonyms="add new login url",
         )

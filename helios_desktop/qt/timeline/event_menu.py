@@ -40,15 +40,16 @@ class EventCopier:
         self._show_message = show_message
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the copy commands of the main menu."""
+        """Return the copy commands for the command palette."""
         return (
             Action(
                 "timeline.copy_json",
-                "Copy the selected rows as &JSON",
+                "Copy the selected rows as JSON",
                 self.json,
                 MenuSection.EVENTS,
                 tip="One JSON object per line, with all details of the event",
                 needs=needs_data,
+                is_in_menu=False,
             ),
         )
 

@@ -113,7 +113,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         "panel.demo",
         "Inject fa&ults",
         partial(navigator.toggle_page, "demo"),
-        MenuSection.DETAILS,
+        MenuSection.DEMO,
         needs=needs_demo,
         is_on=partial(side.is_open, "demo"),
         synonyms="demo chaos stop partition",
@@ -121,12 +121,13 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
 
     yield Action(
         id="events.incidents",
-        title="Show &incidents",
+        title="Show incidents",
         run=partial(_show_only, panels, RowKind.OUTAGES, RowKind.FAULTS),
         place=MenuSection.EVENTS,
         keys="Ctrl+Shift+I",
         needs=needs_data,
         synonyms="incidents alerts alarms notifications diff what changed",
+        is_in_menu=False,
     )
     words = "election failover leader problem error outage"
     yield Action(
@@ -149,11 +150,12 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
     )
     yield Action(
         "events.errors",
-        "Show err&ors",
+        "Show errors",
         partial(_show_only, panels, RowKind.ERRORS),
         MenuSection.EVENTS,
         tip="List the errors that servers sent, and the connections that they rejected",
         needs=needs_data,
+        is_in_menu=False,
     )
 
     yield Action(

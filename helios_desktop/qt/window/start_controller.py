@@ -93,7 +93,7 @@ class StartController:
         """Return the action that opens the example of an etcd incident; empty without support for etcd."""
         text = "Open the example o&f an etcd incident"
         action = Action(
-            "recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk", is_for_etcd=True
+            "recording.example", text, self._show_example, MenuSection.DEMO, synonyms="slow disk", is_for_etcd=True
         )
         return () if member_source() is None else (action,)
 

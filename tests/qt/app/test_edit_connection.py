@@ -475,7 +475,7 @@ async def test_mute_survives_another_address_and_a_restart(start: Start, last: S
         server.has_login = False
         async with start() as window:
             await until(lambda: window.view.live)
-            choose(window, "Cluster", "Mute alerts for 1 hour")
+            choose(window, "Cluster", "Mute alerts", "Mute alerts for 1 hour")
             dialog = await edit(window)
             enter(dialog.form, address=server.url, name=name)
             await accept(window, dialog)

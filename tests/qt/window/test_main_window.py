@@ -453,6 +453,13 @@ async def test_actions_have_unique_ids_and_unique_canonical_shortcuts(window: Ma
     assert keys == [QKeySequence(key).toString(QKeySequence.SequenceFormat.PortableText) for key in keys]
 
 
+@pytest.mark.parametrize("action_id", ["events.incidents", "events.errors", "timeline.copy_json"])
+async def test_duplicate_actions_are_not_in_menus(watching: MainWindow, action_id: str) -> None:
+    action = watching.commands[action_id]
+    assert action.associatedObjects() == [watching]
+    assert action.isEnabled()
+
+
 async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) -> None:
     for menu in watching.menuBar().findChildren(QMenu):
         letters = re.findall("&([^&])", "".join(action.text() for action in menu.actions()).lower())

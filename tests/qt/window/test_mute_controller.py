@@ -22,7 +22,7 @@ async def test_top_bar_shows_the_mute_until_its_end(
     button = watching.panels.header.unmute
     host.now_ns = live.now_ns
     until_ns = live.now_ns + hours * 3_600 * NS
-    choose(watching, "Cluster", f"Mute alerts for {hours}")
+    choose(watching, "Cluster", "Mute alerts", f"Mute alerts for {hours}")
     assert button.isVisible()
     assert button.text().endswith(minute_text(until_ns, watching.view.times, with_day=hours == 24))
     assert "recorder" not in watching.panels.banner.text
@@ -39,13 +39,13 @@ async def test_palette_mutes_and_the_menu_unmutes(watching: MainWindow, host: Fa
     press(field, "Return")
     await until(watching.panels.header.unmute.isVisible)
 
-    choose(watching, "Cluster", "Unmute alerts")
+    choose(watching, "Cluster", "Mute alerts", "Unmute alerts")
     assert host.mutes.until_ns(key_of(live.monitor.config)) is None
 
 
 async def test_mute_says_that_a_recorder_still_alerts(watching: MainWindow, live: FakeCluster) -> None:
     live.monitor.feed = RelayedFeed(live.monitor)
-    choose(watching, "Cluster", "Mute alerts for 1")
+    choose(watching, "Cluster", "Mute alerts", "Mute alerts for 1")
     assert "the recorder still sends" in watching.panels.banner.text
     assert watching.panels.header.unmute.text().startswith("Muted only here until")
 
@@ -53,6 +53,6 @@ async def test_mute_says_that_a_recorder_still_alerts(watching: MainWindow, live
 async def test_mute_that_cannot_be_saved_applies_and_says_so(watching: MainWindow, host: FakeHost) -> None:
     host.journals.mkdir(parents=True, exist_ok=True)
     (host.journals / "alerts").touch()
-    choose(watching, "Cluster", "Mute alerts for 1")
+    choose(watching, "Cluster", "Mute alerts", "Mute alerts for 1")
     assert "lasts only until you quit" in watching.panels.banner.text
     assert watching.panels.header.unmute.isVisible()
