@@ -40,7 +40,6 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
         ThemeChoice,
         setting_info(
             "Theme",
-            "The colours of the window. “Use system setting” also follows changes while the window is open.",
             choices={"system": "Use system setting", "light": "Light", "dark": "Dark"},
         ),
     ] = "system"
@@ -48,7 +47,7 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
         TimesChoice,
         setting_info(
             "Times",
-            "How times are shown everywhere. The tooltip always has the exact time.",
+            "A time's tooltip always has the exact value.",
             choices={"utc": "UTC", "local": "Local time", "relative": "Relative"},
         ),
     ] = "local"

@@ -160,6 +160,10 @@ class _Extreme(NamedTuple):
     usual: float | None
 
 
+OFF_READING: Final = GraphReading("Off", is_old=True)
+"""The reading while the graph's subscription is off."""
+
+
 class GraphRow:
     """One graph. Call `update` when the data or the time range changed.
 
@@ -317,7 +321,7 @@ class GraphRow:
             self.reading = self.extreme() or self._latest_reading()
         elif any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
             self._points = {}
-            self.reading = GraphReading("Off", is_old=True)
+            self.reading = OFF_READING
         else:
             data_end_ns = max([self.data.now_ns, *(period.until_ns for period in self.data.periods)])
             at_s = min(pointed_ns, data_end_ns) / NS
@@ -344,7 +348,7 @@ class GraphRow:
     def _latest_reading(self) -> GraphReading:
         data = self.data
         if self.is_off:
-            return GraphReading("Off", is_old=True)
+            return OFF_READING
         if self.definition.key == COMMIT_RATE and data.stopped and not data.focus_s:
             return GraphReading(self.definition.value_text(0.0), data.stopped, is_critical=True)
         return self._highest_reading(data.end_s) or self._old_reading()

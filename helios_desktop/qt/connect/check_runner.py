@@ -108,7 +108,7 @@ class ConnectionTest(QWidget):
     def clear(self) -> None:
         """Cancel the test and clear its results."""
         self.stop()
-        self._abandon("Not tested yet")
+        self._abandon("")
 
     def _abandon(self, title: str) -> None:
         steps = self.summary.steps if self.is_running else ()
@@ -145,6 +145,7 @@ class ConnectionTest(QWidget):
         self.copy.setVisible(has_verdict and has_problem)
 
         self.verdict.show_summary(summary)
+        self.verdict.setVisible(bool(summary.title))
         _fill(self._steps, summary.steps, names=None)
         _fill(self._members, summary.members, names=short_names(row.name for row in summary.members))
         self._members_title.setVisible(bool(summary.members))

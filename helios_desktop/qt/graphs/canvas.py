@@ -129,6 +129,8 @@ class GraphCanvas(QWidget):
         self.gutter = 0
         self.lanes_room_px = 0
         """The height that the graphs can spare for lanes. The parent sets it before it reads `lanes_px`."""
+        self.lanes_gap_px = 0
+        """The space between the lanes and the first graph's title, also set by the parent."""
         self._graph_px = 100
         self._lanes_px = 0
         self._names_px = 0
@@ -183,9 +185,9 @@ class GraphCanvas(QWidget):
 
     @property
     def lanes_px(self) -> int:
-        """The height of the lanes."""
+        """The height of the lanes, including the gap below them."""
         count = len(self.node_lanes) or SUMMARY_LANES
-        return count * self._measures.lane
+        return count * self._measures.lane + self.lanes_gap_px
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
         """Fix the height of the canvas so that the lanes and the plots fit, and redraw.
@@ -608,7 +610,7 @@ class GraphCanvas(QWidget):
 
     def has_node_lanes(self) -> bool:
         """Return whether each node has a lane: as the user has chosen, or else if `lanes_room_px` is enough."""
-        max_lanes = min(self.lanes_room_px // self._measures.lane, _MAX_NODE_LANES)
+        max_lanes = min((self.lanes_room_px - self.lanes_gap_px) // self._measures.lane, _MAX_NODE_LANES)
         has_room = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
         return bool(self._settings.value(_NODE_LANES, has_room, bool))
 

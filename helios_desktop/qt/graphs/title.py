@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from PySide6.QtWidgets import QComboBox, QLayout, QPushButton, QWidget
 
 from helios_desktop.core.graphs.definitions import LATENCY
-from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.graphs.graph import OFF_READING, GraphRow
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox
@@ -70,7 +70,8 @@ class GraphTitle(QWidget):
         definition = graph.definition
         reading = graph.reading
         is_latency = definition.key == LATENCY  # its menus and its table say more
-        has_reading = reading.is_old or not is_latency
+        repeats_caption = graph.is_off and reading == OFF_READING
+        has_reading = (reading.is_old or not is_latency) and not repeats_caption
         show_text(self._name, "Latency" if is_latency else definition.title)
         show_tip(self._name, definition.explanation)
 

@@ -125,6 +125,8 @@ class SettingsDialog(ModalDialog):
     def _show(self) -> None:
         for row in self.rows.values():
             row.show_value(row.setting.of(self._settings.current))
+        self.rows["alerts", "quiet_days"].setVisible(bool(self._settings.current.alerts.quiet_hours))
+
         path = self._settings.file.path
         lines = [f"Line {problem.line}: {problem.reason}" for problem in self._settings.problems]
         show_text(self.problems, "\n".join((f"{path} contains errors:", *lines)) if lines else "")

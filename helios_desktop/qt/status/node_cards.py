@@ -31,6 +31,8 @@ from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitti
 
 _FRAME_PX: Final = 2 * PAD + GAP
 """A card needs this width beside its texts."""
+_COLUMN_GAP: Final = 20
+"""Much wider than a thousands separator, so that adjacent numbers do not read as one."""
 _MAX_FULL_ROWS: Final = 2
 """With more rows of cards, each has only its title."""
 _IN_ONE_ROW: Final = 5
@@ -133,8 +135,9 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
     priorities = {value.label: value.priority for card in cards for value in card.values}
     # The most important value always stays.
     optional_labels = sorted(priorities, key=lambda label: priorities[label])[1:]
+    gap = scaled(_COLUMN_GAP)
     for label in reversed(optional_labels):
-        if sum(width + 1 + PAD for width in widths.values()) - PAD > room:
+        if sum(width + 1 + gap for width in widths.values()) - gap > room:
             del widths[label]
     return set(widths)
 
@@ -185,7 +188,7 @@ class NodeCard(RowButton):
         self.links = [value.link for value in self._values]
 
         title = hbox(self._symbol, self._name, self._state, None, self._note, gap=GAP // 2)
-        body = hbox(*self._values, self._placeholder, gap=PAD)
+        body = hbox(*self._values, self._placeholder, gap=scaled(_COLUMN_GAP))
         rows = vbox(title, body, None, gap=2, margins=(PAD, GAP - 2, PAD, GAP - 2))
         rows.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(rows)

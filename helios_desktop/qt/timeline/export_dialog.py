@@ -266,7 +266,10 @@ class ExportDialog(WritingDialog):
         form = make_form()
         add_row(form, "Rows", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
         add_row(form, "Format", self.formats, vbox(self.formats, self.format_note, gap=4))
-        add_row(form, "Options", self.is_utc)
+        options = vbox(self.is_utc)
+        add_row(form, "Options", self.is_utc, options)
+        if time.timezone == time.altzone == 0:  # local time is UTC all year, unlike in London
+            form.setRowVisible(options, False)
 
         heading = hbox(make_label("Preview", kind="dim"), self.preview_note, None, gap=10)
         parts: list[QWidget | QLayout] = [heading, self.preview]

@@ -30,6 +30,8 @@ _ROWS_BELOW_LANES: Final = 4
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560
+_SPACING_FROM_PX: Final = 850
+_SPACING_PX: Final = 10
 _VERSION: Final = 4
 
 
@@ -117,6 +119,11 @@ def share_height(room: int, graphs: int, measures: Measures) -> Heights:
     )
     least = min(most, _average_px(graphs, OTHER_GRAPH_PX))
     return Heights(graphs, max(least, min(good, _average_px(graphs, MIN_GRAPH_PX)), wanted))
+
+
+def extra_spacing(height: int) -> int:
+    """Return the pixels to add around the cards and the lanes in a window of this height; 0 if there is no room."""
+    return _SPACING_PX if height >= scaled(_SPACING_FROM_PX) else 0
 
 
 def graph_list_width(width: int) -> int:

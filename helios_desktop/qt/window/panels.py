@@ -37,7 +37,14 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.incident_controller import IncidentController
-from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, lanes_room, share_height
+from helios_desktop.qt.window.layout import (
+    extra_spacing,
+    fit_graphs,
+    graph_list_width,
+    graphs_px,
+    lanes_room,
+    share_height,
+)
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.wording.connection_text import connection_summary
@@ -181,7 +188,7 @@ class Panels(QWidget):
         self.timeline.scroll_to(message.received_ns, lambda row: (row.at_ns, row.observer, row.kind) == origin)
 
     def add_actions(self, commands: Commands) -> None:
-        """Add *Incident report*, *Copy as text* and *Add a note* to the *Why?* page and the event details. Call it once.
+        """Add *Incident report*, *Copy as text* and *Add a note* to the *Why?* page and event details. Call it once.
 
         The timeline's search field and its button *Enlarge* get the tool tips of their actions.
 
@@ -287,6 +294,10 @@ class Panels(QWidget):
         self._arrange(is_wide=is_wide)
         self._place_graph_list()
         self.graph_list.pane.setMaximumHeight(self.height() // 3 if is_wide else self.maximumHeight())
+
+        spacing = extra_spacing(self.window().height())
+        self.nodes.setContentsMargins(0, spacing, 0, spacing)
+        self.charts.lanes_gap_px = spacing
 
         share = float(str(self._settings.value(self._split_setting, 0.0, float)))
         was_dragged = 0 < share < 1

@@ -89,7 +89,7 @@ async def driver(qapp: QApplication, host: FakeHost) -> AsyncIterator[DialogDriv
 
 
 async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(driver: DialogDriver) -> None:
-    assert driver.test.verdict.title.text() == "Not tested yet"
+    assert driver.test.verdict.isHidden()
     assert len(driver.test.summary.steps) == 0
     driver.fill()
     user.scroll_and_click(driver.test.button)

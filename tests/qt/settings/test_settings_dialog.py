@@ -225,3 +225,10 @@ def test_the_url_of_the_webhook_is_hidden(dialog: SettingsDialog) -> None:
     assert isinstance(command, QLineEdit)
     assert webhook.echoMode() is QLineEdit.EchoMode.PasswordEchoOnEdit
     assert command.echoMode() is QLineEdit.EchoMode.Normal
+
+
+def test_weekdays_need_quiet_hours(dialog: SettingsDialog, live: LiveSettings) -> None:
+    weekdays = dialog.rows["alerts", "quiet_days"]
+    assert not weekdays.isVisible()
+    live.put(("alerts", "quiet_hours"), "22:00-07:00")
+    assert weekdays.isVisible()

@@ -1,9 +1,11 @@
 """Node cards: each keeps its place, and stale values are marked."""
 
 import re
+from itertools import pairwise
 from pathlib import Path
 
 import pytest
+from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QApplication, QLabel
 from pytestqt.qtbot import QtBot
 
@@ -250,3 +252,17 @@ def test_cards_agree_as_soon_as_all_nodes_have_reported_the_same_index(qtbot: Qt
         live.status(node, commit=104_300)
     cards.refresh()
     assert [widget.card.values[1].text.split() for widget in cards.cards.values()] == [["104", "300"]] * 3
+
+
+def test_narrow_cards_keep_numbers_apart(nodes: NodeCards, view: ViewContext, live: FakeCluster) -> None:
+    show(view, live.monitor)
+    for width in range(600, 900, 20):
+        nodes.resize(width, 80)
+        for _level in range(3):  # each nested layout needs its own pass
+            QApplication.sendPostedEvents()
+        card = nodes.cards["node1"]
+        numbers = [label for label in card.findChildren(QLabel) if label.isVisible() and label.text()[:1].isdigit()]
+        assert len(numbers) > 1
+        for left, right in pairwise(numbers):
+            distance = right.mapToGlobal(QPoint()).x() - left.mapToGlobal(QPoint()).x()
+            assert distance - left.sizeHint().width() >= 18, width

@@ -5,6 +5,8 @@ import json
 import os
 import random
 import sys
+import time
+from collections.abc import Iterator
 from pathlib import Path
 from unittest import mock
 
@@ -39,7 +41,7 @@ from tests.core.timeline.streams import played
 from tests.support.fakes import FakeCluster, show, strict_tasks
 from tests.support.journals import NS, scenario, write_journal
 from tests.support.qt import user
-from tests.support.systems import posix_files
+from tests.support.systems import posix_files, sets_time_zone
 from tests.support.waiting import until
 
 MEMBERSHIP = Query(frozenset({RowKind.MEMBERSHIP}))
@@ -95,6 +97,26 @@ async def settled() -> None:
         await asyncio.wait(others)
 
 
+@pytest.fixture
+def london() -> Iterator[None]:
+    with mock.patch.dict("os.environ", TZ="GMT0BST,M3.5.0/1,M10.5.0"):
+        time.tzset()
+        yield
+    time.tzset()
+
+
+@sets_time_zone
+@pytest.mark.usefixtures("london")
+async def test_utc_option_in_zone_with_summer_time(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = dialog_of(qtbot, monitor)
+    await settled()
+    assert dialog.is_utc.isChecked()
+    user.click(dialog.is_utc)
+    assert dialog.zone is None
+    assert dialog.copy.isEnabled() is False
+    await settled()
+
+
 async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor)
     await until(lambda: len(preview_of(dialog).splitlines()) == 3)
@@ -107,11 +129,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> N
     await settled()
     assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 13 columns"
     assert dialog.size_note.text().startswith("2 rows, about ")
-    assert dialog.is_utc.isChecked()
-    user.click(dialog.is_utc)
-    assert dialog.zone is None
-    assert dialog.copy.isEnabled() is False
-    user.click(dialog.is_utc)
+    assert not dialog.is_utc.isVisible(), "local time is UTC"
     user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
     user.click(dialog.formats.buttons[Format.EVENTS])
@@ -355,7 +373,7 @@ async def test_typed_name_is_kept(qtbot: QtBot, monitor: Monitor, typed: str) ->
     dialog = dialog_of(qtbot, monitor)
     user.fill(dialog.path, typed)
     assert dialog.format is Format.CSV
-    for choice in (dialog.is_utc, dialog.scopes[-1], dialog.formats.buttons[Format.MARKDOWN]):
+    for choice in (dialog.scopes[-1], dialog.formats.buttons[Format.MARKDOWN]):
         user.click(choice)
     assert dialog.path.text() == typed
     await settled()

@@ -193,3 +193,15 @@ async def test_notice_does_not_move_the_graphs(watching: MainWindow) -> None:
             QApplication.sendPostedEvents()
         heights.append(watching.panels.charts.height())
     assert heights == heights[:1] * 4
+
+
+async def test_tall_window_adds_spacing(watching: MainWindow) -> None:
+    panels = watching.panels
+    gaps = []
+    for height in (700, 1_000, 700):
+        watching.resize(1_366, height)
+        QApplication.sendPostedEvents()
+        panels.nodes.refresh()
+        charts = drawn(panels.charts)
+        gaps.append(charts.drawn[0].area.top() - len(charts.lanes.shown) * measures_for(1_366).lane)
+    assert gaps[0] == gaps[2] < gaps[1]
