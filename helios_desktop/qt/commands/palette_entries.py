@@ -146,13 +146,13 @@ Source = Callable[[], Iterable[PaletteEntry]]
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
     """Yield an entry per action, except the one that opens the palette.
 
-    They are in the order of the menus, but the Cluster menu comes after View and Go, so that an accidental Enter does
-    not switch to another cluster.
+    They are in the order of the menus, but the File menu comes just before Help, so that an accidental Enter does
+    not open a recording.
     """
     commands.update_checks()
     menus = {place: name for name, sections in MENUS.items() for place in sections} | SUBMENUS
-    clusters, *daily, about = MENUS.values()
-    places = [place for within in (*daily, clusters, about) for place in within]
+    files, *daily, about = MENUS.values()
+    places = [place for within in (*daily, files, about) for place in within]
     for action in sorted(commands, key=lambda action: places.index(action.place)):
         if action.id == PALETTE:
             continue
@@ -274,11 +274,11 @@ def incident_entries(
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
-    """Yield an entry per bookmark, newest first. Its title is the first line of the note.
+    """Yield an entry per note, newest first. Its title is the first line of the text.
 
     Args:
         notes: In any order.
-        go_to: Called with the bookmark that the user picks.
+        go_to: Called with the note that the user picks.
         style: The time format.
     """
     for note in sorted(notes, key=lambda note: note.at_ns, reverse=True):
@@ -288,7 +288,7 @@ def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: Ti
         yield PaletteEntry(
             id=f"note.{note.id}",
             title=title,
-            group="Bookmarks",
+            group="Notes",
             run=partial(go_to, note),
             detail=detail,
             symbol="bookmark",
