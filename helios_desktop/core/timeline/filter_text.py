@@ -31,6 +31,9 @@ _TOKEN: Final = re.compile(
 )
 _VALUES: Final = re.compile(_VALUE, re.DOTALL)
 _NOT_EXCLUDABLE: Final = re.compile(r"-(since:.*|until:.*|/.+/)")
+_OPERATOR: Final = re.compile(r"^(?:OR|AND|NOT|&)$|<>|[<>]=?|[!=][=~]|[≠≤≥]|&&|\|\|?|^!")
+_LITERAL: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|<?->|<\w+>|(?<=\w{8})==$', re.DOTALL)
+"""Text that only resembles an operator: quotations, arrows, placeholders such as Go's `<nil>`, and Base64 padding."""
 _PLAIN: Final = re.compile(r'[^\s,"]+')
 
 
@@ -48,7 +51,8 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
         zone: The zone of times without an offset.
 
     Raises:
-        FilterTextError: A severity, a topic or a time is invalid, or there are two regular expressions.
+        FilterTextError: A severity, a topic or a time is invalid, an operator is unsupported, or there are two
+            regular expressions.
         PatternError: The regular expression is invalid.
     """
     words: list[str] = []
@@ -58,8 +62,7 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
     times: dict[str, int] = {}
 
     for token in _TOKEN.finditer(text):
-        if _NOT_EXCLUDABLE.fullmatch(token[0]):
-            raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
+        _check_syntax(token)
         if token["pattern"] is not None:
             if pattern:
                 raise FilterTextError("A filter can have only one regular expression: combine them, as in /a|b/.")
@@ -156,6 +159,20 @@ def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]
     ]
 
 
+def _check_syntax(token: re.Match[str]) -> None:
+    if _NOT_EXCLUDABLE.fullmatch(token[0]):
+        raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
+    if token["pattern"] is None and (operator := _find_operator(token[0])):
+        raise FilterTextError(
+            f'Unsupported operator “{operator}”. Use a b for both, /a|b/ for either, -a to exclude, or "quoted text".'
+        )
+
+
+def _find_operator(term: str) -> str | None:
+    match = _OPERATOR.search(_LITERAL.sub(" ", term))
+    return match[0] if match else None
+
+
 def _name_terms(key: str, names: frozenset[str] | None, hidden: frozenset[str]) -> list[str]:
     return [f"{sign}{key}:{_value_list(some)}" for sign, some in (("", names), ("-", hidden)) if some]
 
@@ -172,7 +189,7 @@ def _value_list(names: frozenset[str]) -> str:
 
 
 def _value(name: str) -> str:
-    return name if _PLAIN.fullmatch(name) else _quoted(name)
+    return name if _PLAIN.fullmatch(name) and not _OPERATOR.search(name) else _quoted(name)
 
 
 def _quoted(text: str) -> str:
@@ -192,7 +209,7 @@ def _as_phrase(text: str) -> str:
 
 def _is_plain_word(word: str) -> bool:
     token = _TOKEN.fullmatch(word)
-    return token is not None and token["word"] == word
+    return token is not None and token["word"] == word and not _find_operator(word)
 
 
 def _severities(names: Mapping[tuple[str, bool], frozenset[str]]) -> frozenset[Severity] | None:

@@ -78,3 +78,28 @@ def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> No
         for timeline in (stored, followed(observations)):
             for text, errors in errors_by_text.items():
                 assert [row.rest for row in rows_of(timeline, Query(filter=parse_filter(text)))] == errors, text
+
+
+@pytest.mark.parametrize(
+    ("text", "match", "other"),
+    [
+        ("-shard1", "shard12 moved", "shard1 2 moved"),
+        ('"shard1"', "shard1 moved", "shard12 moved"),
+        ("shard1", "lostShard1", "lostShard12"),
+        ("sha256", "sha256sum", "sha2567"),
+        ("8e9e05c5", "8e9e05c52164694d", "8e9e05c6"),
+        ("超时", "连接超时了", "时间超过"),
+        ("-超时", "时间超过", "连接超时了"),
+        ("容量", "ディスクの空き容量が不足", "内容"),
+        ("peer7", "向peer7发送", "向peer71发送"),
+    ],
+)
+def test_word_boundaries(tmp_path: Path, text: str, match: str, other: str) -> None:
+    driver = three_live()
+    for error in (match, other):
+        driver.frame("node1", "error", {"error": error})
+
+    query = Query(frozenset({RowKind.ERRORS}), parse_filter(text))
+    with recorded(driver.observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(driver.observations)):
+            assert [row.rest for row in rows_of(timeline, query)] == [match]
