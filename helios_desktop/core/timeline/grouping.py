@@ -143,11 +143,17 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
         case RowKind.ERRORS:
             return pause_ns <= REPEAT_NS
         case RowKind.ELECTIONS:
-            # The losers learn of the result after the winner does.
-            is_same = winner is None or (not row.is_election and row.term is not None and row.term == winner.term)
+            is_same = winner is None or _concludes_election(row, winner)
             return is_same and pause_ns <= ELECTION_PAUSE_NS
         case _:
             return last is previous and row.event is not None and not (row.kind in LANDMARKS or row.duration_ns)
+
+
+def _concludes_election(row: Row, winner: Row) -> bool:
+    """Return whether a role change after a win belongs to that election, as when a loser learns the result."""
+    if row.is_election or (row.is_step_down and row.nodes == winner.nodes):
+        return False
+    return row.term is not None and row.term == winner.term
 
 
 def _with_end(row: Row, zone: Zone) -> Row:

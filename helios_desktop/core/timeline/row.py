@@ -88,6 +88,7 @@ class Row(Struct, frozen=True, kw_only=True):
         duration_ns: The minimum duration; None for a point in time.
         is_lasting: Whether it is still going on.
         is_new_leader: Whether the node became leader.
+        is_step_down: Whether the node gave up its leadership or candidacy.
         is_unread: Whether it is a message that was not understood. Its `subject` has its node and its type.
         term: The term of a change of role; None if unknown.
         is_loss: Whether it is a fault during which its member took no part.
@@ -114,6 +115,7 @@ class Row(Struct, frozen=True, kw_only=True):
     duration_ns: DurationNs | None = None
     is_lasting: bool = False
     is_new_leader: bool = False
+    is_step_down: bool = False
     is_unread: bool = False
     term: int | None = None
     is_loss: bool = False
@@ -271,6 +273,12 @@ def _is_new_leader(event: Event) -> bool:
     return isinstance(event.body, LeaderChange) and not was_leader_already(event)
 
 
+def _is_step_down(event: Event) -> bool:
+    if not isinstance(event.body, StateChange) or _is_new_leader(event):
+        return False
+    return role_of(event.body.old_state) is Role.LEADER or role_of(event.body.new_state) is Role.FOLLOWER
+
+
 def event_row(number: int, event: Event) -> Row:
     """Return the row of an event, without regard to other events. `number` is its number in the event log."""
     subject, rest = change_sentence(event)
@@ -285,6 +293,7 @@ def event_row(number: int, event: Event) -> Row:
         subject=subject,
         rest=rest,
         is_new_leader=_is_new_leader(event),
+        is_step_down=_is_step_down(event),
         is_unread=isinstance(event.body, Unknown | Malformed),
         term=term or None,
         event=number,

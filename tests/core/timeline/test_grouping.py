@@ -187,3 +187,15 @@ def test_election_with_status_off_gets_no_second_row_when_statuses_return() -> N
         driver.wait(5)
     assert driver.state.health.leader == "node2"
     assert [row.nodes for row in rows_of(followed(driver.observations)) if row.is_election] == [("node2",)]
+
+
+@pytest.mark.parametrize("last_change", ["node1 Follower Candidate 3", "node3 Candidate Leader 3"])
+def test_step_down_leaves_own_election(last_change: str) -> None:
+    driver = three_live()
+    for change in ("node2 Candidate Leader 2", "node2 Leader Follower 2", last_change):
+        node, old_state, new_state, term = change.split()
+        driver.wait(1)
+        driver.frame(node, "state_change", {"old_state": old_state, "new_state": new_state, "term": int(term)})
+
+    rows = rows_of(followed(driver.observations), Query(filter=parse_filter("type:state_change elections")))
+    assert [len(group.rows) for group in group_repeats(rows, UTC)] == [2, 1]

@@ -247,3 +247,16 @@ def test_time_without_data_is_one_row_unless_it_is_short_or_no_member_ran(runnin
     ]
     assert listed(context, ClusterState()) == expected
     assert listed(context, ClusterState(blind_spans=(BlindSpan(800 * NS),))) == [*expected, "800-900 no_data"]
+
+
+def test_leaderless_outage_states_effect_once() -> None:
+    leaderless = incident(fault("", until_s=None, cause="no_leader"), outage=replace(ONGOING, is_leaderless=True))
+    assert rows(leaderless)[-1].text == "No leader, writes are stopped."
+
+
+@pytest.mark.parametrize(("held_s", "is_explained"), [(1, False), (20, True)])
+def test_outage_mentions_failed_elections(held_s: int, is_explained: bool) -> None:
+    stop = incident(fault(until_s=None), outage=ONGOING, votes=Votes(2, 3, 2))
+    no_leader = replace(stop.spans[0], cause="no_leader", node="", is_lost=False, held_s=held_s, last_ns=120 * NS)
+    row = rows(replace(stop, spans=(*stop.spans, no_leader)))[-1]
+    assert row.rest.endswith("No candidate gets the votes of a majority.") is is_explained
