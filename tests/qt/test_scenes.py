@@ -140,7 +140,7 @@ async def test_selection_stays_while_rows_arrive_and_a_filter_is_exported(
     night.frame("node1", "peer_change", {"event_type": "promoted", "peer_id": "node3"})
     await check(window, "group")
     user.click(window.panels.side.close_)
-    user.click(header.search_button)
+    header.focus_search()
     user.fill(header.search, "node3 -snapshot")
     user.press(window, "Return")
     await settle(window)

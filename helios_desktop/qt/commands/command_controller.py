@@ -12,7 +12,7 @@ from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.commands import SEARCH_KEYS, Commands, Menus
 from helios_desktop.qt.commands.help_dialogs import about_box, open_docs
 from helios_desktop.qt.commands.palette import Palette
-from helios_desktop.qt.commands.palette_entries import PALETTE, Source, action_entries
+from helios_desktop.qt.commands.palette_entries import PALETTE, QuerySource, Source, action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import bring_up
@@ -30,6 +30,7 @@ class CommandController:
         actions: The actions of all parts. The actions for the palette and the *Help* menu are added.
         open_saved: Called with the saved cluster that the user picks in the menu.
         sources: Supply the entries of the palette besides the actions.
+        query_source: Supplies the palette entries that depend on the typed text.
     """
 
     def __init__(
@@ -40,11 +41,13 @@ class CommandController:
         actions: Iterable[Action],
         open_saved: Callable[[SavedCluster], None],
         sources: Sequence[Source],
+        query_source: QuerySource,
     ) -> None:
         self._window = window
-        self.palette = Palette(window, theme, (lambda: action_entries(self.commands), *sources), _recent(settings))
+        all_sources = (lambda: action_entries(self.commands), *sources)
+        self.palette = Palette(window, theme, all_sources, recent=_recent(settings), query_source=query_source)
         self.palette.used.connect(lambda used: settings.setValue(_RECENT, msgspec.json.encode(used).decode()))
-        self.commands = Commands(window, (*actions, *self._own_actions()))
+        self.commands: Commands = Commands(window, (*actions, *self._own_actions()))
         self.menus = Menus(window, self.commands, open_saved)
 
     def add_palette_button(self, button: QAbstractButton) -> None:

@@ -1,7 +1,7 @@
 """The command palette: finds actions, nodes, clusters and bookmarks by a few letters."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final
 
 from PySide6.QtCore import QAbstractListModel, QEvent, QModelIndex, QObject, QPointF, QRectF, QSize, Qt, Signal
@@ -20,7 +20,7 @@ from PySide6.QtWidgets import (
 from shiboken6 import isValid
 
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, Source, Titles, normalize
+from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, QuerySource, Source, Titles, normalize
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol, line_icon
 from helios_desktop.qt.style.measures import MARGIN, scaled
 from helios_desktop.qt.style.style_sheet import PAD
@@ -70,8 +70,8 @@ class PaletteModel(QAbstractListModel):
         }
         self.search("")
 
-    def search(self, query: str) -> None:
-        """Show the entries that match the query."""
+    def search(self, query: str, query_entries: Iterable[PaletteEntry] = ()) -> None:
+        """Show `query_entries`, followed by the entries that match the query."""
         self.beginResetModel()
         self.words = tuple(normalize(query).split())
         matches = self._titles.find(query, self._recent)
@@ -79,6 +79,8 @@ class PaletteModel(QAbstractListModel):
         matches.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
 
         groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
+        for entry in query_entries:
+            groups.setdefault(entry.group, []).append((entry, frozenset()))
         for match in matches:
             entry = self._entries[match.title_index]
             groups.setdefault(entry.group, []).append((entry, match.letters))
@@ -224,15 +226,24 @@ class Palette(QFrame):
         theme: The initial colours.
         sources: Called for the entries each time the palette opens.
         recent: The IDs of the recently used entries, latest first.
+        query_source: Called for additional entries each time the query changes.
     """
 
     used = Signal(object)
     """Emitted with the IDs of the recently used entries, latest first. Store them for the next `recent` argument."""
 
-    def __init__(self, window: QWidget, theme: Theme, sources: Sequence[Source], recent: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        window: QWidget,
+        theme: Theme,
+        sources: Sequence[Source],
+        recent: Sequence[str] = (),
+        query_source: QuerySource = lambda _query: (),
+    ) -> None:
         super().__init__(window)
         self._window = window
         self._sources = sources
+        self._query_source = query_source
         self._recent = tuple(recent)
         self._previous_focus: QWidget | None = None
 
@@ -296,7 +307,7 @@ class Palette(QFrame):
         self.model.show((), ())
 
     def _search(self, query: str) -> None:
-        self.model.search(query)
+        self.model.search(query, self._query_source(query))
         self._select(_FIRST_ENTRY_ROW)
 
     def _select(self, row: int, step: int = 1) -> None:

@@ -12,21 +12,25 @@ from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.formatting import TimeStyle, date_time_text
+from helios_desktop.core.model.formatting import TimeStyle, clock_style, date_time_text, zone_of
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import plain_title
 from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands, shown_keys
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.wording.connection_text import gateways_text
 from helios_desktop.qt.wording.event_text import incident_symbol
+from helios_protocol.timestamps import NS, EpochNs
 
 _MAX_LETTERS: Final = 100
 """This is the maximum length of a query. The rest is ignored."""
+_DAY_NS: Final = 86_400 * NS
 _MAX_INCIDENTS: Final = 50
 _NODE_SYNONYMS: Final = "peers members uptime snapshots"
 """A node is also found by these words for what its details show."""
@@ -141,6 +145,8 @@ class PaletteEntry:
 
 Source = Callable[[], Iterable[PaletteEntry]]
 """Returns entries each time the palette opens. It must be fast, and not read files."""
+QuerySource = Callable[[str], Iterable[PaletteEntry]]
+"""Returns entries built from the typed text, such as a time to go to."""
 
 
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
@@ -248,6 +254,42 @@ def cluster_entries(
                 symbol="dot_outline",
                 label=saved_cluster.environment,
             )
+
+
+def time_entries(
+    query: str, data_ns: RangeNs, go_to: Callable[[EpochNs], None], style: TimeStyle
+) -> Iterator[PaletteEntry]:
+    """Yield a *Go to* entry if the query is a time. The entry is disabled if the time is outside the data.
+
+    Args:
+        query: The typed text. A time without a date means its most recent occurrence.
+        data_ns: The start and the end of all data.
+        go_to: Called with the time.
+        style: Determines the time zone.
+    """
+    text = query.strip()
+    try:
+        instant = parse_instant(text)
+    except InstantError:
+        return
+    if isinstance(instant, BeforeEnd):
+        return  # "5" or "5m" is more likely a search for a node or a time range
+
+    first_ns, last_ns = data_ns
+    style = clock_style(style)
+    entry = partial(PaletteEntry, "time", f"Go to {text}", "Times", symbol="search")
+    try:
+        at_ns = resolve(instant, max(first_ns, last_ns - _DAY_NS + 1), last_ns, zone_of(style))
+    except InstantError as error:
+        yield entry(lambda: None, disabled_reason=str(error))
+        return
+
+    problem = ""
+    if at_ns < first_ns:
+        problem = f"The data starts at {date_time_text(first_ns, style)}."
+    elif at_ns > last_ns:
+        problem = f"The data ends at {date_time_text(last_ns, style)}."
+    yield entry(partial(go_to, at_ns), detail=date_time_text(at_ns, style, with_zone=True), disabled_reason=problem)
 
 
 def incident_entries(

@@ -64,6 +64,12 @@ class Chips(QWidget):
         """The kinds whose buttons are checked; empty if the user has not filtered by kind."""
         return frozenset(kind for kind, button in self.buttons.items() if button.isChecked())
 
+    @property
+    def full_width(self) -> int:
+        """The width in pixels at which no chip overflows into the menu."""
+        widths = (self.buttons[kind].sizeHint().width() + SPACE for kind in RowKind if self._is_wanted(kind))
+        return sum(widths) + self.more.sizeHint().width()
+
     def choose(self, *kinds: RowKind) -> None:
         """Check the buttons of exactly these kinds, and emit `changed`. Without arguments, uncheck all."""
         for kind, button in self.buttons.items():
@@ -92,11 +98,15 @@ class Chips(QWidget):
                 text = f"{count_text(count // 1_000)} k"
             button.setText(f"{kind.label.capitalize()} {text}".rstrip())
         self._fit()
+        self.updateGeometry()  # `full_width` also depends on hidden chips, which Qt's layout ignores
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Show the chips that have room."""
         super().resizeEvent(event)
         self._fit()
+
+    def _is_wanted(self, kind: RowKind) -> bool:
+        return self.buttons[kind].isChecked() or (kind in CHIP_KINDS and kind not in self._empty_kinds)
 
     def _fit(self) -> None:
         checked_kinds = self.kinds
@@ -104,7 +114,7 @@ class Chips(QWidget):
         # The checked chips get their room first.
         for kind in sorted(RowKind, key=lambda kind: kind not in checked_kinds):
             button = self.buttons[kind]
-            is_wanted = kind in checked_kinds or (kind in CHIP_KINDS and kind not in self._empty_kinds)
+            is_wanted = self._is_wanted(kind)
             if is_wanted:
                 room -= button.sizeHint().width() + SPACE
             button.setVisible(is_wanted and room >= 0)

@@ -18,7 +18,7 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class EventCopier:
-    """Copies the selected timeline rows to the clipboard, from top to bottom.
+    """Copies the selected timeline rows to the clipboard, oldest first.
 
     Args:
         rows: The list with the selection.
@@ -73,7 +73,7 @@ class EventCopier:
         rows = self._list.selected_rows()
         if not rows:
             self._show_message("Nothing to copy: select a row first.")
-        return rows
+        return sorted(rows, key=lambda row: row.position)
 
     def _copy(self, lines: Iterable[str]) -> None:
         text = "\n".join(lines)

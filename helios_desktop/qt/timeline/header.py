@@ -24,6 +24,8 @@ from helios_protocol.timestamps import NS
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
+_MIN_FIELD_PX: Final = 140
+_MAX_FIELD_PX: Final = 320
 _TITLE_FROM_PX: Final = 800
 _WORDS_FROM_PX: Final = 1_060
 """In less room, as beside the side panel, the chips need the place of the title and of the words beside symbols."""
@@ -35,7 +37,7 @@ class _FilterField(QLineEdit):
     left = Signal()
     """The user left the field with a key. The owner should focus the list."""
     blurred = Signal()
-    """The field has lost the focus. It is hidden then if it is empty."""
+    """The field has lost the focus."""
 
     def event(self, event: QEvent) -> bool:
         # On X11, Qt would take these shortcuts of the window for editing, as in Emacs.
@@ -67,7 +69,9 @@ class _FilterField(QLineEdit):
 
 
 class TimelineHeader(QWidget):
-    """The chips and buttons above the timeline, and a search field that is shown only while it is needed.
+    """The chips, filter field and buttons above the timeline.
+
+    If the field does not fit beside the chips, a button opens it on a second line.
 
     Args:
         view: Supplies the nodes and the time zone.
@@ -92,10 +96,12 @@ class TimelineHeader(QWidget):
         self._has_error = False
         self._has_message = False
         self._is_typing = False
+        self._is_field_inline = False
         self.filter = EventFilter()
 
         self._title = make_label("Timeline")
         self.chips = Chips()
+        self.selection = make_label(kind="dim")
         self.newer = ToolButton(kind="filled")
         """Leads to the rows that arrived while the list was held."""
         self.newer.hide()
@@ -106,7 +112,6 @@ class TimelineHeader(QWidget):
         self.export = ToolButton("Export…", kind="filled")
         self.more_graphs = ToolButton("More graphs", "plus")
 
-        self._search_line = QWidget(self)
         self.search = _FilterField()
         self.nodes = ToolButton("All nodes")
         self.message = ElidedLabel("faint")
@@ -192,6 +197,11 @@ class TimelineHeader(QWidget):
         show_tip(self.unseen_button, self.unseen_button.accessibleName())
         self.unseen_button.setVisible(count > 0)
 
+    def show_selection(self, summary: str) -> None:
+        """Show a summary of the selected rows; "" hides it."""
+        self.selection.setText(summary)
+        self.selection.setVisible(bool(summary))
+
     def _on_chips_changed(self) -> None:
         self.changed.emit()
         if self.chips.kinds & {RowKind.OUTAGES, RowKind.FAULTS}:
@@ -240,7 +250,8 @@ class TimelineHeader(QWidget):
 
     def _on_blurred(self) -> None:
         # The list of completions and the menu of nodes also take the focus.
-        self._is_typing = QApplication.activePopupWidget() is not None
+        is_opening_menu = self.nodes.underMouse() and self.applied_filter.nodes is None
+        self._is_typing = is_opening_menu or QApplication.activePopupWidget() is not None
         self._show_filter()
 
     def _leave(self) -> None:
@@ -248,8 +259,13 @@ class TimelineHeader(QWidget):
         self.left.emit()
 
     def _show_filter(self) -> None:
-        """Show the search field while it has a text or the focus, and the node that is selected."""
-        self._search_line.setVisible(self.applied_filter != EventFilter() or self._is_typing or self._has_message)
+        """Show the second line while the filter is in use, and the node that is selected."""
+        is_in_use = self.applied_filter != EventFilter() or self._is_typing or self._has_message
+        self.search.setVisible(is_in_use or self._is_field_inline)
+        self.nodes.setVisible(is_in_use)
+        self.message.setVisible(is_in_use)
+        margin = 2 if is_in_use else 0
+        self._second_row.setContentsMargins(0, margin, 0, margin)
 
         nodes = sorted(self.applied_filter.nodes or ())
         noun = self._view.latest.noun
@@ -269,6 +285,7 @@ class TimelineHeader(QWidget):
             self._view.navigator.open_node(None)
             return
 
+        self.search.setFocus()  # the second line closes when the field next loses the focus
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
         for node in self._view.latest.nodes:
@@ -286,6 +303,33 @@ class TimelineHeader(QWidget):
         self.enlarge.show_parts(word if self._has_words else "", symbol)
         self.enlarge.setAccessibleName(f"{word} the timeline")
 
+    def _place_field(self) -> None:
+        """Put the filter field beside the chips if it fits there, and otherwise on the second line."""
+        parts = self._title, self.selection, self.newer, self.unseen_button, self.enlarge, self.export, self.more_graphs
+        used_px = self.chips.full_width + sum(part.sizeHint().width() for part in parts if not part.isHidden())
+        free_px = self.width() - OUTDENT - MARGIN - used_px
+        is_inline = free_px >= scaled(_MIN_FIELD_PX)
+        self.search.setMaximumWidth(min(free_px, scaled(_MAX_FIELD_PX)) if is_inline else self.maximumWidth())
+        if is_inline == self._is_field_inline:
+            return
+
+        self._is_field_inline = is_inline
+        if is_inline:
+            self._second_row.removeWidget(self.search)
+            # The high stretch lets the field reach its maximum width before the chips grow.
+            self._top_row.insertWidget(self._top_row.indexOf(self.search_button), self.search, stretch=100)
+        else:
+            self._top_row.removeWidget(self.search)
+            self._second_row.insertWidget(0, self.search, stretch=1)
+        self._show_filter()
+        self.search_button.setVisible(not is_inline)
+
+    def event(self, event: QEvent) -> bool:
+        """Reposition the filter field when its neighbours change, except while the user is editing it."""
+        if event.type() is QEvent.Type.LayoutRequest and not self.search.hasFocus():
+            self._place_field()
+        return super().event(event)
+
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the font size of the window, and the room."""
         super().resizeEvent(event)
@@ -300,21 +344,24 @@ class TimelineHeader(QWidget):
         show_font(self._title, px, QFont.Weight.DemiBold)
         for button in self.findChildren(ToolButton):
             show_font(button, px)
+        self._place_field()
 
     def _build(self) -> None:
         buttons = self.newer, self.unseen_button, self.search_button, self.enlarge, self.export, self.more_graphs
-        top_row = hbox(self._title, self.chips, *buttons, gap=0, grows=self.chips)
-        search_row = hbox(self.search, self.nodes, self.message, gap=PADDING, margins=(0, 2, 0, 2), grows=self.search)
-        search_row.setStretchFactor(self.message, 1)
-        self._search_line.setLayout(search_row)
-        self.setLayout(vbox(top_row, self._search_line, margins=(OUTDENT, 1, MARGIN, 1)))
+        self._top_row = hbox(self._title, self.chips, self.selection, *buttons, gap=0, grows=self.chips)
+        self._second_row = hbox(self.search, self.nodes, self.message, gap=PADDING, grows=self.search)
+        self._second_row.setStretchFactor(self.message, 1)
+        self.setLayout(vbox(self._top_row, self._second_row, margins=(OUTDENT, 1, MARGIN, 1)))
         self._title.setContentsMargins(0, 0, 12, 0)
+        self.selection.setContentsMargins(PADDING, 0, PADDING, 0)
 
+        self.selection.hide()
         self.unseen_button.hide()
         self.more_graphs.hide()
         for button in (self.search_button, self.more_graphs):
             button.setAccessibleName(button.text())
 
+        self.search.setProperty("kind", "compact")
         self.search.setPlaceholderText("Type to filter…")
         show_tip(self.search, 'Examples: election, "disk full", -snapshot, node:node1, since:30m')
         self.search.setAccessibleName("Filter the timeline")

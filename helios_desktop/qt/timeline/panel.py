@@ -44,7 +44,9 @@ class TimelinePanel(QWidget):
 
     page_changed = Signal()
     incidents_seen = Signal()
-    """The user has asked for outages, faults or the new incidents."""
+    """The user has asked for outages or faults."""
+    new_incident_requested = Signal()
+    """The user has clicked the count of new incidents."""
 
     def __init__(
         self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None], known_s: Callable[[], RangeS]
@@ -330,6 +332,7 @@ class TimelinePanel(QWidget):
         page = self.page
         query = self.query
         self._show_counts(query)
+        self._show_selection()
         self._show_columns()
 
         if page.has_newer:
@@ -356,6 +359,9 @@ class TimelinePanel(QWidget):
 
         self.header.chips.show_counts(chip_counts)
         self.header.show_counts(counts, query.listed_kinds, self._store.read_error)
+
+    def _show_selection(self) -> None:
+        self.header.show_selection(self.rows.selection_summary())
 
     def _empty_notice(self, query: Query) -> str:
         if not self._store.is_open:
@@ -420,7 +426,7 @@ class TimelinePanel(QWidget):
     def _show_new_incidents(self) -> None:
         self.header.clear()
         self._view.navigator.go_live()
-        self.incidents_seen.emit()
+        self.new_incident_requested.emit()
 
     def _open_row(self, row: Row) -> None:
         self._is_opening = True  # the row is selected already, and must stay under the pointer
@@ -472,6 +478,7 @@ class TimelinePanel(QWidget):
         rows.verticalScrollBar().valueChanged.connect(self._on_scrolled)
         rows.customContextMenuRequested.connect(self._show_menu)
         rows.copy_requested.connect(self._copier.text)
+        rows.selectionModel().selectionChanged.connect(self._show_selection)
         rows.opened.connect(self._open_row)
 
         view = self._view

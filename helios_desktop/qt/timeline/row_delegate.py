@@ -110,7 +110,7 @@ class RowDelegate(QStyledItemDelegate):
             _write(painter, right, area, row.duration, plain, muted)
             right -= ICON_PX
 
-        is_routine = line.is_inside or row.kind in _ROUTINE_KINDS
+        is_routine = line.is_inside or row.kind in _ROUTINE_KINDS or row.type == "subscription"
         font = plain if is_routine else bold
         subject, rest = fitted(
             subject=view.names.shorten(self._subject(row)),

@@ -10,6 +10,7 @@ from PySide6.QtCore import QEvent, QItemSelectionModel, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QListView, QPushButton
 
+from helios_desktop.core.model.formatting import count_text, duration_text
 from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.grouping import unbundled
 from helios_desktop.core.timeline.row import Row
@@ -84,6 +85,18 @@ class RowList(QListView):
             for row in unbundled(line.grouped) or (line.row,):
                 rows_by_key[row.key] = row
         return list(rows_by_key.values())
+
+    def selection_summary(self) -> str:
+        """Return the selection's size and time span, like `3 rows over 4.2 s`; "" unless several lines are selected."""
+        lines = [self._model.lines[index.row()] for index in self.selectedIndexes()]
+        if len(lines) < 2:
+            return ""
+
+        # `selected_rows` expands bundled floods, which is too slow for every refresh.
+        rows = {row.key: row for line in lines for row in line.grouped or (line.row,)}.values()
+        count = sum(row.count for row in rows)
+        times_ns = [row.at_ns for row in rows]
+        return f"{count_text(count, 'row')} over {duration_text(max(times_ns) - min(times_ns))}"
 
     def select(self, is_wanted: Callable[[Row], bool]) -> bool:
         """Select the first row that satisfies `is_wanted`, and expand its group, without emitting `opened`.

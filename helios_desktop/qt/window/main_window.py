@@ -139,6 +139,7 @@ class MainWindow(QMainWindow):
             actions=self._all_actions(),
             open_saved=self._connect_controller.open_saved,
             sources=self._sources(),
+            query_source=self.panels.time_entries,
         )
         self.commands = self.command_controller.commands
 
@@ -175,6 +176,11 @@ class MainWindow(QMainWindow):
     def _mark_incidents_seen(self) -> None:
         if (cluster := self.view.navigator.cluster) is not None:
             self.incidents_seen.emit(cluster)
+
+    def _open_oldest_new_incident(self) -> None:
+        cluster = self.view.navigator.cluster
+        if new_alerts := [alert for alert in self._alerts if alert.is_new and alert.opened is cluster]:
+            self.go_to_alert(min(new_alerts, key=lambda entry: entry.alert.since_ns))
 
     def go_to_alert(self, alert: ClusterAlert) -> None:
         """Show the cluster of an alert, and its incident or event."""
@@ -417,6 +423,7 @@ class MainWindow(QMainWindow):
         self.all_clusters.chosen.connect(navigator.go_live)  # its card showed the present
         self.start_page.back.clicked.connect(navigator.go_back)
 
+        self.panels.timeline.new_incident_requested.connect(self._open_oldest_new_incident)
         self.panels.incidents_seen.connect(self._mark_incidents_seen)
         self._start_controller.connect_signals(
             self._connect_controller, self.playback_controller, self.settings_controller

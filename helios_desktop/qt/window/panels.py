@@ -1,6 +1,6 @@
 """The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final
 
@@ -17,7 +17,14 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.timeline.row import Row, RowKind, event_row
 from helios_desktop.qt.commands.actions import Action
 from helios_desktop.qt.commands.commands import Commands
-from helios_desktop.qt.commands.palette_entries import Source, incident_entries, node_entries, note_entries
+from helios_desktop.qt.commands.palette_entries import (
+    PaletteEntry,
+    Source,
+    incident_entries,
+    node_entries,
+    note_entries,
+    time_entries,
+)
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu, offered_graphs, toggle_in_view
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -41,6 +48,7 @@ from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.wording.connection_text import connection_summary
+from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from helios_system.tasks import Tasks
 
@@ -63,7 +71,7 @@ class Panels(QWidget):
     """
 
     incidents_seen = Signal()
-    """The user has asked the timeline for outages, faults or the new incidents."""
+    """The user has asked the timeline for outages or faults."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -136,6 +144,12 @@ class Panels(QWidget):
     def lists_periodic(self) -> bool:
         """Whether the timeline lists periodic messages."""
         return RowKind.PERIODIC in self.timeline.query.listed_kinds
+
+    def time_entries(self, query: str) -> Iterator[PaletteEntry]:
+        """Yield the palette entry that goes to the time in `query`, if a cluster or recording is open."""
+        if self._view.source is not None:
+            data_ns = int(self.charts.known_s[0]) * NS, self._view.end_ns
+            yield from time_entries(query, data_ns, self.charts.pin_at, self._view.times)
 
     def show_alert_counts(self, *, unseen: int, elsewhere: int) -> None:
         """Show how many incidents of this cluster are new, and how many alerts of other clusters are open."""

@@ -193,3 +193,18 @@ async def test_log_of_sent_alerts_follows_an_edit(driver: WindowDriver, live: Fa
     opened.config = replace(opened.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
     add_to_fleet(program.fleet, opened)
     await until(lambda: logs_with_alert() == [notification_log_of(opened.config, program.journals)])
+
+
+async def test_new_count_opens_incident(driver: WindowDriver, live: FakeCluster) -> None:
+    window = driver.host.window
+    window.view.navigator.show(driver.open(live))
+    lose_leader(live)
+    wait(5, live)
+    (incident,) = live.monitor.state.open_incidents
+    recover(live)
+
+    button = window.panels.timeline.header.unseen_button
+    button.click()
+    assert window.view.incident is not None
+    assert window.view.incident.key == incident.key
+    assert button.isHidden()

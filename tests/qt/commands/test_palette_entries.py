@@ -4,7 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.qt.commands.palette_entries import Titles, normalize
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.qt.commands.palette_entries import Titles, normalize, time_entries
+from helios_protocol.timestamps import NS
 
 TITLES = [
     "Try the demo cluster",
@@ -93,3 +95,24 @@ def test_the_marked_letters_are_the_typed_ones(known: list[str], word: str) -> N
 def test_title_ranks_before_keywords_and_these_before_inner_letters() -> None:
     choices = Titles([("Restart a process", ""), ("Open a recording…", "replay"), ("Incident report…", "")])
     assert [match.title_index for match in choices.find("rep")] == [2, 1, 0]
+
+
+@pytest.mark.parametrize(
+    ("query", "hours", "expected"),
+    [
+        ("09:04:30", 60, "1970-01-03 09:04:30"),
+        (" 13:00 ", 60, "1970-01-02 13:00:00"),
+        ("1970-01-01 09:04:30", 60, "1970-01-01 09:04:30"),
+        ("00:30", 5, "The data starts"),
+        ("09:04:30", 5, "The data ends"),
+        ("00:45", 24.5, "00:45:00 is outside"),
+    ],
+)
+def test_time_entry(query: str, hours: float, expected: str) -> None:
+    (entry,) = time_entries(query, (3600 * NS, int(hours * 3600) * NS), lambda _at_ns: None, TimeStyle.UTC)
+    assert (entry.disabled_reason or entry.detail).startswith(expected)
+
+
+@pytest.mark.parametrize("query", ["", "5", "25:00", "node1"])
+def test_other_text_has_no_time_entry(query: str) -> None:
+    assert not list(time_entries(query, (0, NS), lambda _at_ns: None, TimeStyle.UTC))

@@ -5,8 +5,10 @@ from collections.abc import AsyncIterator
 import pytest
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.model.formatting import time_text
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_protocol.timestamps import NS
 from tests.support.fakes import FakeCluster, FakeDemo, show
 from tests.support.qt import user
 from tests.support.qt.graphs import latency_report
@@ -57,3 +59,10 @@ async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Fake
 async def test_time_range_is_chosen(stage: Stage) -> None:
     run(stage.window, "Everything")
     await until(lambda: stage.window.panels.header.range.text() == "Everything")
+
+
+async def test_go_to_time(stage: Stage) -> None:
+    view = stage.window.view
+    at_ns = (view.end_ns // NS - 5) * NS
+    run(stage.window, time_text(at_ns, view.times))
+    assert view.navigator.selected_ns == at_ns

@@ -68,6 +68,8 @@ def test_chips_without_rows_or_room_are_in_the_menu(qtbot: QtBot) -> None:
 
 
 def test_search_field_is_shown_while_it_is_needed(qtbot: QtBot, header: TimelineHeader) -> None:
+    header.chips.show_counts(dict.fromkeys(RowKind, 1))
+    header.resize(scaled(700), 100)
     search = header.search
     changed = QSignalSpy(header.changed)
     left = QSignalSpy(header.left)
@@ -181,3 +183,16 @@ def test_menu_of_a_row_narrows_the_filter_by_each_of_its_values(observer: str) -
         "Since here": "since:1970-01-01 00:00:00 x",
         "Until here": "until:1970-01-01 00:00:00.000000001 x",
     }
+
+
+def test_field_is_shown_if_it_fits(qtbot: QtBot, header: TimelineHeader) -> None:
+    header.resize(scaled(700), 100)
+    assert header.search.isVisible()
+    assert header.search_button.isHidden()
+
+    header.chips.show_counts(dict.fromkeys(RowKind, 1))
+    qtbot.waitUntil(header.search.isHidden)
+    user.click(header.search_button)
+    header.resize(WIDE_PX, 100)
+    assert header.search_button.isHidden()
+    assert header.search.hasFocus()

@@ -95,7 +95,7 @@ async def past(recorded: FakeCluster, driver: WindowDriver) -> WindowDriver:
 @pytest.mark.slow
 async def test_selected_row_stays_in_view_when_the_filter_changes(driver: WindowDriver) -> None:
     await driver.errors(["disk full", *faults(range(30))])
-    user.click(driver.header.search_button)
+    driver.header.focus_search()
     user.fill(driver.header.search, "disk")
     user.press(driver.window, "Return")
     await driver.settle()
@@ -269,7 +269,7 @@ async def test_scrolling_holds_the_rows_and_counts_new_ones(driver: WindowDriver
 @pytest.mark.slow
 async def test_older_rows_load_on_scrolling_and_the_filter_counts_them_all(driver: WindowDriver) -> None:
     await driver.errors(faults(range(3 * STEP)))
-    user.click(driver.header.search_button)
+    driver.header.focus_search()
     user.fill(driver.header.search, "type:error fault")
     await until(lambda: driver.header.message.accessibleName() == f"{3 * STEP} matches")
     assert len(driver.texts) == STEP
@@ -338,16 +338,17 @@ async def test_selected_rows_are_copied_unfolded_and_the_menu_filters(driver: Wi
     await driver.errors(["disk full", "again", "again"])
     driver.click("disk full")
     driver.click("2 times", Qt.KeyboardModifier.ShiftModifier)
+    assert driver.header.selection.text().startswith("3 rows over ")
     user.press(driver.rows, "Ctrl+C")
     lines = QGuiApplication.clipboard().text().splitlines()
     assert len(lines) == 3
-    assert lines[-1][:19] == "2023-11-14 22:13:20"
-    assert lines[-1].endswith("UTC+00:00  node2 reported an error: disk full")
+    assert lines[0][:19] == "2023-11-14 22:13:20"
+    assert lines[0].endswith("UTC+00:00  node2 reported an error: disk full")
     for title in ("Copy as JSON", "Not node2"):
         user.click(driver.rows.viewport(), QPoint(100, 5), user.RIGHT)
         user.choose(driver.panel.findChildren(QMenu)[-1], title)
     records = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
-    assert [record["data"]["error"] for record in records] == ["again", "again", "disk full"]
+    assert [record["data"]["error"] for record in records] == ["disk full", "again", "again"]
     assert driver.header.search.text() == "-node:node2"
 
 

@@ -199,7 +199,7 @@ def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
         timer.start()
         clicks = (partial(user.click, header.chips.buttons[kind]) for kind in CHIPS for _on_and_off in range(2))
         used["chip"] = yield from _slowest_s(window, clicks)
-        user.click(header.search_button)
+        header.focus_search()
         used["word"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
         used["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
         costs_s = list[float]()
