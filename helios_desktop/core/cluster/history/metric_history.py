@@ -1,7 +1,7 @@
 """Which custom metrics have a history, and its samples. The state has the present values of all metrics."""
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Sequence
 from itertools import islice
 from typing import Final
 
@@ -21,12 +21,15 @@ from helios_desktop.core.cluster.ingest.present_values import (
     present_metrics,
 )
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_protocol.messages import Metric
 from helios_protocol.timestamps import NS
 
 MAX_NAMES: Final = 64
 """This many metrics have a history at a time, each with all its nodes."""
 _MAX_LINES: Final = 7 * MAX_NAMES
 """A cluster of more than seven nodes gets fewer names."""
+_IDLE_S: Final = 300.0
+"""A metric that has changed within this time is never evicted for another changing metric, which prevents thrashing."""
 _RESENT: Final = " resent"
 
 
@@ -51,6 +54,8 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
     """Add the samples that a server has sent between two states, and end its values that no longer hold."""
     old_observer = before.observers.get(observer.name) or ObserverState(observer.name)
     is_sent = observer.report.metrics is not old_observer.report.metrics
+    if is_sent and not observer.connection.is_catching_up:
+        _admit_changed(store, before, present_metrics(before, old_observer), present_metrics(after, observer))
     if is_sent or metrics_valid_since_ns(before, old_observer) != metrics_valid_since_ns(after, observer):
         _sample(store, after, (observer,))
 
@@ -72,9 +77,45 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
         store.append(key, mean, after, observer, after.now_ns, valid_s=valid_s)
 
 
-def _sample(store: SeriesStore, state: ClusterState, changed_observers: Collection[ObserverState]) -> None:
+def _admit_changed(
+    store: SeriesStore, before: ClusterState, old_metrics: Mapping[str, Metric], new_metrics: Mapping[str, Metric]
+) -> None:
+    """Give metrics that have just changed a history, evicting the constant metrics first and then the idle ones."""
+    names = names_with_history(store)
+    changed_names = [
+        name for name, metric in new_metrics.items() if name in old_metrics and metric.value != old_metrics[name].value
+    ]
+    if names.issuperset(changed_names):
+        return
+
+    active_names = {name for name in (*store.chosen_metrics, *changed_names) if name in names}
+    active_names |= _changed_since(store, names - active_names, before.now_ns / NS - _IDLE_S)
+    if len(active_names) < history_limit(before):
+        idle_names = _changed_since(store, names - active_names, -math.inf)
+        # Sampling the previous state starts each new history with the old value, so that it includes the change.
+        _sample(store, before, (), preferred_names=(*sorted(active_names), *changed_names, *sorted(idle_names)))
+
+
+def _changed_since(store: SeriesStore, names: set[str], since_s: float) -> set[str]:
+    """Return the subset of `names` whose value has changed on any node since a time in epoch seconds."""
+    changed_names = set[str]()
+    for key, series in store.of_kinds("gauge", "counter"):
+        if key.name in names and key.name not in changed_names:
+            first = max(0, int(series.times_s.searchsorted(since_s)) - 1)
+            values = series.values[first:]
+            if (values[1:] != values[:-1]).any():
+                changed_names.add(key.name)
+    return changed_names
+
+
+def _sample(
+    store: SeriesStore,
+    state: ClusterState,
+    changed_observers: Collection[ObserverState],
+    preferred_names: Sequence[str] = (),
+) -> None:
     old_names = names_with_history(store)
-    names = _wanted_names(state, store.chosen_metrics, old_names)
+    names = _wanted_names(state, (*store.chosen_metrics, *preferred_names, *sorted(old_names)))
     observers = changed_observers if names == old_names else state.observers.values()
     for observer in observers:
         _sample_server(store, state, observer, names)
@@ -82,14 +123,14 @@ def _sample(store: SeriesStore, state: ClusterState, changed_observers: Collecti
         _drop_oldest(store, names, history_limit(state))
 
 
-def _wanted_names(state: ClusterState, chosen_names: Collection[str], old_names: Collection[str]) -> set[str]:
-    """Return the chosen metrics, those with a history already, and then others as they were sent, up to the limit."""
+def _wanted_names(state: ClusterState, ranked_names: Sequence[str]) -> set[str]:
+    """Return the metrics to sample, up to the limit: first `ranked_names`, then the others in the order sent."""
     present: dict[str, object] = {}
     for observer in state.observers.values():
         present |= present_metrics(state, observer)
 
     limit = history_limit(state)
-    candidates = (*chosen_names, *sorted(old_names), *islice(present, limit))
+    candidates = (*ranked_names, *islice(present, limit))
     ranking = dict.fromkeys(name for name in candidates if name in present)
     return set(islice(ranking, limit))
 

@@ -1,5 +1,6 @@
 """Whose values the graphs get, and which of many metrics have a history."""
 
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -123,3 +124,36 @@ async def test_saved_part_has_the_history_of_a_chosen_metric(tmp_path: Path) -> 
     series = (await open_replay(part, fake.monitor.config)).series.get(SeriesKey("gauge", "m99", "value", "node1"))
     assert series is not None
     assert set(series.values) >= set(range(10, 20))
+
+
+def set_gauges(fake: FakeCluster, numbers: Iterable[int], value: int) -> None:
+    fake.frame("node1", "custom_metrics", {f"m{number}": {"type": "gauge", "value": value} for number in numbers})
+    go_on(fake, 1)
+
+
+def test_changing_metric_evicts_constant_metric() -> None:
+    fake = with_metrics(100)
+    store = fake.monitor.series
+    choose_metrics(store, fake.monitor.state, ("m9",))
+
+    set_gauges(fake, [99], 900)
+    set_gauges(fake, [98], 900)
+
+    history = store.get(SeriesKey("gauge", "m99", "value", "node1"))
+    assert history is not None
+    assert history.values.tolist() == [99, 900]
+    assert {"m9", "m98", "m99"} < names_with_history(store)
+    assert len(names_with_history(store)) == MAX_NAMES
+
+
+@pytest.mark.slow
+def test_changing_metrics_keep_history_until_idle() -> None:
+    fake = with_metrics(100)
+    names = names_with_history(fake.monitor.series)
+    for value in (900, 901):
+        set_gauges(fake, range(100), value)
+        assert names_with_history(fake.monitor.series) == names
+
+    go_on(fake, 310)
+    set_gauges(fake, [99], 902)
+    assert "m99" in names_with_history(fake.monitor.series)
