@@ -32,6 +32,8 @@ from helios_protocol.timestamps import NS, EpochNs
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
+_FRESH_RATE_S: Final = 10.0
+"""An older rate is shown with its age, so that a counter that has stopped does not appear to be growing."""
 
 
 class GraphOverview(NamedTuple):
@@ -113,9 +115,8 @@ def graph_overview(
         current_values = _without_history(definition, data, at_ns)
         overdue_s = MAX_VALID_S  # without a history, it is unknown how often a counter is sent
     if current_values:
-        unsent_s = at_s - max(line.sent_s for line in current_values)
         text = _text(definition, max(current_values).value)
-        note = _note(definition, current_values, data.state, unsent_s if unsent_s >= overdue_s else 0)
+        note = _note(definition, current_values, data.state, at_s=at_s, overdue_s=overdue_s)
         return GraphOverview(text, note, sparkline, is_off=False)
 
     if not old_points:
@@ -166,7 +167,9 @@ def _text(definition: GraphDefinition, value: float) -> str:
     return sent_number_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
 
 
-def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, unsent_s: float) -> str:
+def _note(
+    definition: GraphDefinition, lines: Sequence[_LineValue], state: ClusterState, *, at_s: float, overdue_s: float
+) -> str:
     top_line = max(lines)
     name = short_names(state.members).of(top_line.name)
     values = [line.value for line in lines]
@@ -177,8 +180,12 @@ def _note(definition: GraphDefinition, lines: Sequence[_LineValue], state: Clust
 
     whose = f"on {name}" if min(values) != max(values) else ""
     if top_line.has_rate:
-        return f"+{rate_text(top_line.rate)} {whose}".rstrip()
-    if definition.metric.kind == "counter" and unsent_s:
+        rate = f"+{rate_text(top_line.rate)} {whose}".rstrip()
+        age_s = at_s - top_line.sent_s
+        return f"{rate}, {rough_age_text(round(age_s * NS))} ago" if age_s > _FRESH_RATE_S else rate
+
+    unsent_s = at_s - max(line.sent_s for line in lines)
+    if definition.metric.kind == "counter" and unsent_s >= overdue_s:
         return f"unchanged {rough_age_text(round(unsent_s * NS))}"
     return whose
 

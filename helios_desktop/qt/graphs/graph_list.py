@@ -56,17 +56,18 @@ class ListedGraph(NamedTuple):
 def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedGraph]:
     """Return the rows of *Custom metrics* and *More graphs*, with their headings.
 
-    The latency and the commit rate are listed only while they are not in view.
+    The latency and the commit rate are listed only while they are not in view, and last, so that no row moves.
 
     Args:
         panel: The panel with the graphs.
         words: List only the graphs whose titles contain all of these, which must be in lower case.
     """
     keys = series_keys(panel.data.periods)
+    default_keys = (panel.selection.latency, COMMIT_RATE)
     metrics = []
     others = []
     for key, title in panel.selection.titles.items():
-        if key in (panel.selection.latency, COMMIT_RATE) and _is_in_view(panel, key):
+        if key in default_keys and _is_in_view(panel, key):
             continue
         if not all(word in title.lower() for word in words):
             continue
@@ -74,6 +75,7 @@ def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedG
             metrics.append(ListedGraph(key, title))
         elif panel.shown.has(key) or _has_data(panel, key, keys):
             others.append(ListedGraph(key, title))
+    others.sort(key=lambda row: row.key in default_keys)
 
     rows = []
     if metrics:
@@ -334,14 +336,14 @@ class GraphList(QTreeWidget):
         self._refresh()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Keep the current row in view: a graph that was added takes rows away."""
+        """Keep the current row in view."""
         super().resizeEvent(event)
         show_font(self, measures_for(self.window().width()).body)
         self.scrollTo(self.currentIndex())
         self._refresh()
 
     def mouseDoubleClickEvent(self, _event: QMouseEvent) -> None:
-        """Do nothing: the first click has moved the rows."""
+        """Ignore the second click, which would undo the first."""
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Add or remove the graph of the current row."""

@@ -1,6 +1,7 @@
 """Which graphs are on the screen: those that the user chose, as far as they fit."""
 
 from collections.abc import Sequence
+from typing import Final
 
 from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QWidget
@@ -9,6 +10,9 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.measures import WIDE_PX
 from helios_desktop.qt.view import ViewContext
+
+DEFAULT_GRAPH_COUNT: Final = 2
+"""Number of graphs shown until the user selects others. A wide window shows one more."""
 
 
 class ShownGraphs(QObject):
@@ -30,13 +34,13 @@ class ShownGraphs(QObject):
         self._view = view
         self._selection = selection
         self._canvas = canvas
-        self.limit = 2
+        self.limit = DEFAULT_GRAPH_COUNT
 
     @property
     def keys(self) -> list[str]:
         """The keys of the graphs that the user selected, from top to bottom."""
         is_wide = self._canvas.window().width() >= WIDE_PX
-        return self._selection.shown(default_count=3 if is_wide else 2)
+        return self._selection.shown(default_count=DEFAULT_GRAPH_COUNT + 1 if is_wide else DEFAULT_GRAPH_COUNT)
 
     @property
     def wanted(self) -> list[GraphRow]:

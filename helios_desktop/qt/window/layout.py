@@ -16,6 +16,7 @@ from helios_desktop.qt.graphs.placed_graph import (
     OTHER_GRAPH_PX,
     TITLE_PX,
 )
+from helios_desktop.qt.graphs.shown_graphs import DEFAULT_GRAPH_COUNT
 from helios_desktop.qt.status.header import label_of
 from helios_desktop.qt.style.measures import Measures, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
@@ -117,6 +118,21 @@ def share_height(room: int, graphs: int, measures: Measures) -> Heights:
     )
     least = min(most, _average_px(graphs, OTHER_GRAPH_PX))
     return Heights(graphs, max(least, min(good, _average_px(graphs, MIN_GRAPH_PX)), wanted))
+
+
+def default_graphs_px(room: int, measures: Measures) -> int:
+    """Return the graphs' share of `room`. It ignores their number, so that adding one does not move the metric list."""
+    return graphs_px(*share_height(room, DEFAULT_GRAPH_COUNT, measures))
+
+
+def default_heights(room: int, wanted: int, measures: Measures) -> Heights:
+    """Fit up to `wanted` graphs into `default_graphs_px`. The first plot may shrink to make room for one more graph."""
+    total_px = default_graphs_px(room, measures)
+    heights = fit_graphs(total_px, wanted)
+    min_graphs = share_height(room, min(wanted, DEFAULT_GRAPH_COUNT + 1), measures).graphs
+    if heights.graphs >= min_graphs:
+        return heights
+    return Heights(min_graphs, (total_px - graphs_px(min_graphs, 0)) // min_graphs)
 
 
 def graph_list_width(width: int) -> int:

@@ -37,7 +37,14 @@ from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.incident_controller import IncidentController
-from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, lanes_room, share_height
+from helios_desktop.qt.window.layout import (
+    default_graphs_px,
+    default_heights,
+    fit_graphs,
+    graph_list_width,
+    graphs_px,
+    lanes_room,
+)
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.wording.connection_text import connection_summary
@@ -306,11 +313,11 @@ class Panels(QWidget):
             self.charts.lanes_room_px = room_px
             lanes_px = self.charts.lanes_px
 
-            graph_heights = share_height(full_height - lanes_px, graph_count, measures)
+            graph_heights = default_heights(full_height - lanes_px, graph_count, measures)
             if was_dragged:
                 top_px = max(round(share * full_height), lanes_px + graphs_px(0, 0))
             else:
-                top_px = lanes_px + graphs_px(*graph_heights)
+                top_px = lanes_px + default_graphs_px(full_height - lanes_px, measures)
 
             max_top_px = height - _MIN_PANE_PX
             if was_dragged or top_px > max_top_px:

@@ -332,3 +332,31 @@ async def test_filter_finds_a_metric_without_a_history_and_a_click_draws_it(
     window.view.navigator.go_live()
     user.click_row(listed, listed.model().index(1, 0))
     assert drawn(charts).graphs[-1].current == {"node3": 900}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [(1_366, 700), (1_280, 800), (1_440, 900), (1_920, 1_080)])
+async def test_adding_graphs_moves_no_row(window: MainWindow, size: tuple[int, int]) -> None:
+    graph_list = window.panels.graph_list
+
+    def tops() -> list[int]:
+        corners = (graph_list.visualRect(row(window, title)).topLeft() for title in ("requests", "Lag"))
+        return [graph_list.mapTo(window, corner).y() for corner in corners]
+
+    window.resize(*size)
+    QApplication.processEvents()
+    before = tops()
+    for title in ("requests", "sessions"):
+        click(window, title)
+        assert title in in_view(window)
+        assert tops() == before
+
+
+@pytest.mark.slow
+async def test_old_rate_shows_its_age(window: MainWindow, live: FakeCluster) -> None:
+    for total, quiet_s in (2, 40), (62, 25):
+        live.frame("node1", "custom_metrics", {"errors": {"type": "counter", "value": total}})
+        go_on(live, quiet_s)
+    window.panels.charts.redraw()
+    QApplication.sendPostedEvents()
+    assert text(window, "errors") == "errors, 62, +1.5 /s, 25 s ago, add graph"
