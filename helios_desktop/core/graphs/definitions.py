@@ -78,6 +78,7 @@ class GraphLine(NamedTuple):
         has_sender: The line sums up the RPCs of one node to all its peers. `senders_of` says which node that is.
         is_total: Its values cover all time since the server's start.
         is_drawn: False if it is only in the legend, and does not set the axis.
+        sender: The node that measured the line, once `GraphRow` has split it by sender; otherwise "".
     """
 
     name: str
@@ -87,10 +88,13 @@ class GraphLine(NamedTuple):
     has_sender: bool = False
     is_total: bool = False
     is_drawn: bool = True
+    sender: str = ""
 
     @property
     def member(self) -> str:
-        """The name of the line's member, such as `node2` for `node2 p99`; `name` if the line is not about a peer."""
+        """The node in the line's name, such as `node2` for `node2 p99`; the whole name if it contains no node."""
+        if self.sender and self.name.startswith(f"{self.sender} "):
+            return self.sender
         return self.key.name if self.key.kind == "peer" else self.name
 
 

@@ -22,6 +22,7 @@ from helios_desktop.core.graphs.samples import (
     Point,
     Polyline,
     Samples,
+    by_sender,
     evenly_spread,
     joined,
     last_sample,
@@ -174,7 +175,7 @@ class GraphRow:
         data: The input of the last `update`.
         off: The visible periods in which the graph's topic was turned off.
         senders: The result of `senders_of`, if the lines have a sender.
-        sender: The node that sent the `current` values of such lines; otherwise "".
+        sender: The node that measured all lines in the time range; "" if there are several, or none is known.
     """
 
     def __init__(self, definition: GraphDefinition) -> None:
@@ -188,12 +189,12 @@ class GraphRow:
         self.lines: list[ShownLine] = []
         self.placeholder = ""
         self.senders = senders_of(())
+        self.sender = ""
         self.axis = AxisRange(0.0, 1.0)
         self._summaries: list[LegendRow] | None = None
 
         # These also depend on the pointer, so `read` computes them.
         self.reading = GraphReading()
-        self.sender = ""
         self._points: dict[str, Point] = {}
 
     # --- Lines and axis -----------------------------------------------------------------------------------------------
@@ -210,8 +211,15 @@ class GraphRow:
         if data.node is not None:
             lines = [line for line in lines if line.member == data.node or not line.is_member]
 
-        self.all_lines = list(filter(None, map(self._visible_line, lines)))
+        self.all_lines = [trace for line in lines for trace in self._traces(line)]
+        visible_senders = {trace.line.sender for trace in self.all_lines}
+        if len(visible_senders) > 1:
+            self.all_lines = self._grouped_by_sender(self.all_lines)
+        self.sender = visible_senders.pop() if len(visible_senders) == 1 else ""
+
         isolated_lines = [trace for trace in self.all_lines if trace.line.name == self.isolated]
+        if not isolated_lines:
+            self.isolated = None
         drawn_lines = [trace for trace in self.all_lines if trace.line.is_drawn]
         self.lines = isolated_lines or drawn_lines or self.all_lines
 
@@ -250,10 +258,27 @@ class GraphRow:
             ):
                 yield first_s, last_s
 
-    def _visible_line(self, line: GraphLine) -> ShownLine | None:
+    def _traces(self, line: GraphLine) -> Iterator[ShownLine]:
+        """Yield the visible part of a line, as one trace per node that measured it."""
+        samples = samples_of(self.data.periods, line.key)
+        parts = by_sender(samples, self.senders) if line.has_sender else {"": samples}
+        for sender, part in parts.items():
+            if trace := self._visible_line(line._replace(sender=sender), part):
+                yield trace
+
+    def _grouped_by_sender(self, traces: Sequence[ShownLine]) -> list[ShownLine]:
+        """Sort traces by sender, and prefix their names with it. Only the latest sender keeps its legend-only rows."""
+        latest_sender = sender_at(self.senders, self.data.end_s)
+        if any(trace.line.is_drawn for trace in traces):
+            traces = [trace for trace in traces if trace.line.is_drawn or trace.line.sender == latest_sender]
+        return [
+            trace._replace(line=trace.line._replace(name=f"{trace.line.sender} {trace.line.name}".lstrip()))
+            for trace in sorted(traces, key=lambda trace: (not trace.line.is_drawn, name_order(trace.line.sender)))
+        ]
+
+    def _visible_line(self, line: GraphLine, samples: Sampled) -> ShownLine | None:
         """Return the line, or None if nothing of it is in the time range."""
         data = self.data
-        samples = samples_of(data.periods, line.key)
         start_s = data.scale.since_ns / NS
         end_s = data.scale.until_ns / NS
 
@@ -310,7 +335,6 @@ class GraphRow:
                 `extreme` if `data.focus_s` is set.
         """
         lines = self.lines if self.isolated else self.all_lines
-        self.sender = sender_at(self.senders, self.data.end_s if pointed_ns is None else pointed_ns / NS)
 
         if pointed_ns is None:
             self._points = {trace.line.name: trace.last for trace in lines if not trace.has_ended}
@@ -488,6 +512,10 @@ class GraphRow:
             rows = [row._replace(is_leader=True, value=None) if row.line.member == leader else row for row in rows]
         return sorted(rows, key=lambda row: name_order(row.line.name))
 
+    def draws(self, line: GraphLine) -> bool:
+        """Return whether the plot currently shows a line of the legend."""
+        return any(trace.line == line for trace in self.lines)
+
     def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
         """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
 
@@ -502,7 +530,7 @@ class GraphRow:
         return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
 
     def _summary(self, trace: ShownLine) -> LegendRow:
-        if trace.line.is_total and trace.line not in [other.line for other in self.read_lines]:
+        if trace.line.is_total and not self.draws(trace.line):
             return LegendRow(trace.line)
         peak = float(trace.visible.values.max()) if len(trace.visible.values) else trace.last[1]
         return LegendRow(trace.line, usual=self._usual(trace), peak=peak)

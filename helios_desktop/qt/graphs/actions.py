@@ -30,7 +30,8 @@ class GraphActions:
     def __init__(self, panel: GraphsPanel) -> None:
         self._panel = panel
         panel.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
-        panel.customContextMenuRequested.connect(self._open_menu)
+        panel.customContextMenuRequested.connect(self._open_context_menu)
+        panel.labels.menu_requested.connect(self._open_button_menu)
 
         copy = QShortcut(QKeySequence(QKeySequence.StandardKey.Copy), panel)
         copy.setContext(Qt.ShortcutContext.WidgetShortcut)
@@ -77,23 +78,21 @@ class GraphActions:
                 title = f"{rpc} {statistic}"
                 yield PaletteEntry(f"graph.latency.{title}", title, "Graphs", run, synonyms="latency rpc")
 
-    # The context menu
+    # The graph menu
 
-    def _open_menu(self, at: QPoint) -> None:
-        graph = self._panel.graph_at(QPointF(at))
-        self.menu(graph).popup(self._panel.mapToGlobal(at))
+    def _open_context_menu(self, at: QPoint) -> None:
+        if graph := self._panel.graph_at(QPointF(at)):
+            self.menu(graph).popup(self._panel.mapToGlobal(at))
 
-    def menu(self, graph: GraphRow | None) -> QMenu:
-        """Return the context menu, with the actions for `graph` if one is given."""
-        panel = self._panel
-        menu = QMenu(panel)
+    def _open_button_menu(self, key: str, top_right: QPoint) -> None:
+        menu = self.menu(self._panel.selection.graphs[key])
+        menu.popup(top_right - QPoint(menu.sizeHint().width(), 0))
+
+    def menu(self, graph: GraphRow) -> QMenu:
+        """Return a graph's menu, which is deleted when it closes."""
+        menu = QMenu(self._panel)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        if graph is not None:
-            self._add_graph_actions(menu, graph)
-        menu.addAction("Time range from … to …", self.ask_range)
-        return menu
 
-    def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         key = graph.definition.key
         keys = self._panel.shown.keys
         if self._panel.view.viewpoint.enlarged == key:
@@ -117,6 +116,7 @@ class GraphActions:
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
+        return menu
 
     def _move(self, key: str, step: int) -> None:
         keys = self._panel.shown.keys
@@ -220,7 +220,7 @@ class GraphActions:
         columns = {f"{graph.definition.title} {line.line.name}{suffix}": line.visible for line in graph.lines}
 
         times = clock_style(self._panel.view.times)
-        senders = graph.senders if graph.sender else ()
+        senders = graph.senders if any(trace.line.sender for trace in graph.lines) else ()
         use(partial(graph_table, columns, times, separator, senders))
 
     def copy_picture(self, graph: GraphRow) -> None:

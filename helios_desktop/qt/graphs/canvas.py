@@ -240,16 +240,22 @@ class GraphCanvas(QWidget):
         names = self.view.names
         font_px = measures.axis + 1
         latency = self.selection.graphs[LATENCY]
-        lines = [visible_line.line for visible_line in latency.all_lines]
+        lines = latency.definition.lines(series_keys(latency.data.periods), latency.data.state)
+        statistics = [line.name for line in lines if not line.is_member]
+        # Senders outside the visible range count too, because that range depends on this width.
+        senders = set(map(names.of, {node for _since_s, node in latency.senders if node}))
 
         full_names = ["cluster", *self.view.latest.members, *(line.name for line in lines)]
         texts = {names.of(name) for name in full_names}
-        texts |= {f"from {names.of(node)}" for _since_s, node in latency.senders if node}
+        texts |= {f"from {sender}" for sender in senders}
+        if len(senders) > 1:
+            texts |= {f"{sender} {statistic}" for sender in senders for statistic in statistics}
         widest_px = max(measure_text(text, font_px) for text in texts)
-        needed_px = table_px(widest_px, self.graphs, font_px, self._style) + NAME_GAP_PX
+        needed_px = table_px(widest_px, self.graphs, font_px) + NAME_GAP_PX
 
         # Only the names of nodes can be shortened.
-        uncut_texts = ("node10", *(line.name for line in lines if not line.is_member))
+        prefix = "node10 " if len(senders) > 1 else ""
+        uncut_texts = ("node10", *(prefix + statistic for statistic in statistics))
         uncut_px = max(measure_text(text, font_px) for text in uncut_texts)
         saving_px = max(0, round(widest_px - uncut_px))
 

@@ -9,13 +9,14 @@ from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixm
 from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
 
 from helios_desktop.core.graphs.graph import GraphRow, LegendRow
-from helios_desktop.qt.graphs.placed_graph import GraphStyle, PlacedGraph
+from helios_desktop.qt.graphs.placed_graph import PlacedGraph
 from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 _STROKE_PX: Final = 14
+_STROKE_ROOM_PX: Final = _STROKE_PX + 4
 _COLUMNS: Final = ("at 00:00", "000000", "000000")
 """The columns of values have room for these texts at least."""
 _NAME, _VALUE, _USUAL, _PEAK = range(4)
@@ -29,24 +30,18 @@ def _values_px(font_px: int) -> list[int]:
     return [round(measure_text(text, font_px)) + _PADDING_PX for text in _COLUMNS]
 
 
-def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int, style: GraphStyle) -> int:
+def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
     """Return the width that the legends need. It assumes typical values, so it does not change with each sample.
 
     Args:
         name_px: The width of the longest name of a line.
         graphs: The shown graphs, whose units determine the width of a value.
         font_px: The font size.
-        style: Determines whether the names need room for a sample of their stroke.
     """
     value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
     texts_px = math.ceil(name_px + 2 * value_px)
-    stroke_px = _STROKE_PX + 4 if _has_strokes(style) else 0
     title_px = math.ceil(measure_text("at 00:00:00", font_px - 1))
-    return stroke_px + texts_px + title_px + 4 * _PADDING_PX + _SCROLL_BAR_PX
-
-
-def _has_strokes(style: GraphStyle) -> bool:
-    return any(member.stroke != "solid" for member in style.colours.values())
+    return _STROKE_ROOM_PX + texts_px + title_px + 4 * _PADDING_PX + _SCROLL_BAR_PX
 
 
 class LegendTable(QTableWidget):
@@ -106,7 +101,7 @@ class LegendTable(QTableWidget):
 
         count = f"{max_rows} of {len(rows)}" if len(rows) > max_rows else ""
         sender = f"from {placed.style.names.of(placed.graph.sender)}" if placed.graph.sender else ""
-        self.setHorizontalHeaderLabels([count or sender, when, "usually", "peak"])
+        self.setHorizontalHeaderLabels([", ".join(filter(None, (sender, count))), when, "usually", "peak"])
         header = self.horizontalHeader()
         sheet = header_sheet(px - 1)
         if header.styleSheet() != sheet:
@@ -167,12 +162,9 @@ class LegendTable(QTableWidget):
     def _show_name(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_hidden: bool) -> None:
         style = placed.style
         line = row.line
-        has_stroke = _has_strokes(style) and line.is_member
         statistic = line.name.removeprefix(line.member)
 
-        room = self.width() - sum(map(self.columnWidth, (_VALUE, _USUAL, _PEAK))) - _PADDING_PX
-        if has_stroke:
-            room -= _STROKE_PX + 4
+        room = self.width() - sum(map(self.columnWidth, (_VALUE, _USUAL, _PEAK))) - _PADDING_PX - _STROKE_ROOM_PX
         if self.verticalScrollBar().isVisible():
             room -= _SCROLL_BAR_PX
         name = fit_name(style.names, line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
@@ -180,13 +172,12 @@ class LegendTable(QTableWidget):
         item = self._prepare_cell(number, _NAME, is_enabled=self._can_isolate(row))
         item.setText(name + statistic)
         item.setData(Qt.ItemDataRole.AccessibleTextRole, line.name)
-        sender = placed.graph.sender
-        item.setToolTip(plain_tip(f"{line.name}, from {sender} to all its peers" if sender else line.name))
+        item.setToolTip(plain_tip(f"{line.name}, from {line.sender} to all its peers" if line.sender else line.name))
 
         colour, stroke = placed.pen_of(line)
         item.setFont(ui_font(px, QFont.Weight.Normal))
         item.setForeground(style.theme.text_tertiary if is_hidden else QColor(colour.name()))
-        item.setIcon(_stroke_icon(colour, stroke) if has_stroke else QIcon())
+        item.setIcon(_stroke_icon(colour, stroke if placed.graph.draws(line) else Qt.PenStyle.NoPen))
 
     def _prepare_cell(self, number: int, column: int, *, is_enabled: bool) -> QTableWidgetItem:
         item = self.item(number, column)
@@ -246,4 +237,7 @@ def _stroke_icon(colour: QColor, stroke: Qt.PenStyle) -> QIcon:
     with QPainter(picture) as painter:
         painter.setPen(QPen(colour, 1, stroke))
         painter.drawLine(0, 1, _STROKE_PX, 1)
-    return QIcon(picture)
+
+    icon = QIcon(picture)
+    icon.addPixmap(picture, QIcon.Mode.Disabled)  # Qt would grey out the stroke of a row that cannot be clicked
+    return icon

@@ -6,15 +6,16 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.qt.graphs.placed_graph import AXIS_PX, GAP_PX, PlacedGraph
 from helios_desktop.qt.graphs.stack import GraphStack
+from helios_desktop.qt.graphs.title import GraphTitle
 from helios_desktop.qt.widgets.painting import draw_text
 
 
-def graph_picture(original: PlacedGraph, title: QWidget, table: QWidget, caption: str) -> QImage:
+def graph_picture(original: PlacedGraph, title: GraphTitle, table: QWidget, caption: str) -> QImage:
     """Return a graph with its legend, a time axis and a caption, in the resolution of the screen.
 
     Args:
         original: The graph as it is on the canvas.
-        title: The graph's `GraphTitle`.
+        title: The graph's title. Its menu button is left out.
         table: The graph's `LegendTable`. It is left out if it is hidden.
         caption: The line below the time axis.
     """
@@ -35,7 +36,9 @@ def graph_picture(original: PlacedGraph, title: QWidget, table: QWidget, caption
 
     with QPainter(picture) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
-        title.render(painter, QPoint(), QRegion(), QWidget.RenderFlag.DrawChildren)
+        title.render(
+            painter, QPoint(), QRegion(0, 0, title.menu_button.x(), title.height()), QWidget.RenderFlag.DrawChildren
+        )
         draw_text(
             painter,
             x=0,

@@ -94,22 +94,17 @@ class PlacedGraph:
         self.area = area
         self.style = style
 
-    def pen_of(self, line: GraphLine, node: str | None = None) -> tuple[QColor, Qt.PenStyle]:
-        """Return the colour and the stroke of a line, or of the part that `node` has measured."""
-        theme = self.style.theme
-        if line.key.is_bound and len(self.graph.all_lines) > 1:
-            return theme.text_tertiary, Qt.PenStyle.SolidLine
-
-        if line.is_member:
-            node = line.member
-        elif node is None:
-            node = self.graph.sender if line.has_sender else ""
+    def pen_of(self, line: GraphLine) -> tuple[QColor, Qt.PenStyle]:
+        """Return a line's colour and stroke, for both the plot and the legend."""
+        node = line.member if line.is_member else line.sender
         member = self.style.colours.get(node)
-        colour = QColor(theme.text) if member is None else self.style.colour_of(node)
+        colour = QColor(self.style.theme.text) if member is None else self.style.colour_of(node)
         colour.setAlphaF(0.6 if line.is_faint else 1)
 
         if member and line.is_member:
             stroke = member.stroke
+        elif line.key.is_bound and any(trace.line.key != line.key for trace in self.graph.all_lines):
+            stroke = "dotted"
         elif line.is_faint:
             stroke = "dashed"
         else:

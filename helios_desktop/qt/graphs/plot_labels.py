@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from PySide6.QtCore import QObject, QRect, Signal
+from PySide6.QtCore import QObject, QPoint, QRect, Signal
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.graphs.definitions import LATENCY
@@ -31,6 +31,8 @@ class PlotLabels(QObject):
     """The user chose this kind of RPC and this statistic in the menus."""
     sample_opened = Signal(object, object, object)
     """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
+    menu_requested = Signal(str, QPoint)
+    """The user clicked a graph's menu button: the graph's key, and the button's bottom right corner on the screen."""
 
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)
@@ -41,9 +43,15 @@ class PlotLabels(QObject):
 
         self.rpc_menu = GraphMenu("Kind of RPC")
         self.statistic_menu = GraphMenu("Statistic")
-        self._titles = {LATENCY: GraphTitle(view, canvas, self.rpc_menu, self.statistic_menu)}
+        self._titles = {LATENCY: self._create_title(LATENCY, self.rpc_menu, self.statistic_menu)}
         for menu in (self.rpc_menu, self.statistic_menu):
             menu.activated.connect(self._read_menus)
+
+    def _create_title(self, key: str, *menus: GraphMenu) -> GraphTitle:
+        title = GraphTitle(self._view, self._canvas, *menus)
+        button = title.menu_button
+        button.clicked.connect(lambda: self.menu_requested.emit(key, button.mapToGlobal(button.rect().bottomRight())))
+        return title
 
     def _read_menus(self) -> None:
         self.latency_chosen.emit(self.rpc_menu.currentText(), self.statistic_menu.currentText())
@@ -51,7 +59,7 @@ class PlotLabels(QObject):
     def title_of(self, graph: GraphRow) -> GraphTitle:
         """Return the title widget of a graph, which is created on first use."""
         if graph.definition.key not in self._titles:
-            self._titles[graph.definition.key] = GraphTitle(self._view, self._canvas)
+            self._titles[graph.definition.key] = self._create_title(graph.definition.key)
         return self._titles[graph.definition.key]
 
     def place(self, drawn: Sequence[PlacedGraph]) -> None:
@@ -80,7 +88,7 @@ class PlotLabels(QObject):
         """Fill the titles and legends with the values that the graphs already hold. Call `place` first.
 
         The caller chooses the time of these values beforehand, as `GraphCanvas.show_values_at` does. A graph has no
-        legend if it has no lines, or if its subscription is off outside a replay.
+        legend if it has no lines.
 
         Args:
             drawn: The graphs that were given to `place`.
@@ -91,7 +99,7 @@ class PlotLabels(QObject):
             graph = placed.graph
             area = placed.area.toRect()
             self.title_of(graph).show_graph(graph)
-            if not graph.lines or (graph.is_off and self._view.is_present):
+            if not graph.lines:
                 table.hide()
                 continue
 

@@ -9,6 +9,7 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox
+from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_kind, show_text, show_tip
 from helios_protocol.message_types import SUBSCRIPTIONS
 from helios_protocol.topics import Topic
@@ -46,6 +47,7 @@ class GraphTitle(QWidget):
 
     Attributes:
         turn_on: The *Turn on* button, shown while the graph's subscription is off, except in a replay.
+        menu_button: The button that opens the graph's menu.
     """
 
     def __init__(self, view: ViewContext, parent: QWidget, *menus: GraphMenu) -> None:
@@ -59,8 +61,10 @@ class GraphTitle(QWidget):
         self.turn_on = QPushButton("Turn on")
         self.turn_on.setProperty("kind", "graph")
         self.turn_on.clicked.connect(lambda: view.subscribe(self._topics))
+        self.menu_button = ToolButton(symbol="more", kind="graph")
+        self.menu_button.setToolTip("Graph menu")
 
-        row = hbox(self._name, *menus, self.turn_on, self._value, self.caption, grows=self.caption)
+        row = hbox(self._name, *menus, self.turn_on, self._value, self.caption, self.menu_button, grows=self.caption)
         row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
         self.setLayout(row)
         self.hide()
@@ -73,6 +77,7 @@ class GraphTitle(QWidget):
         has_reading = reading.is_old or not is_latency
         show_text(self._name, "Latency" if is_latency else definition.title)
         show_tip(self._name, definition.explanation)
+        self.menu_button.setAccessibleName(f"{self._name.text()} graph menu")
 
         show_text(self._value, f"{reading.value} {reading.extreme}".strip() if has_reading else "")
         if reading.is_critical:

@@ -40,6 +40,8 @@ SHAPES: Final = {
     'stroke-width="1.2"/>',
     "restore": '<path d="M13 7H9V3M9 7 13.5 2.5M3 9H7V13M7 9 2.5 13.5" fill="none" stroke="currentColor" '
     'stroke-width="1.2"/>',
+    "more": '<g fill="currentColor"><circle cx="2.5" cy="8" r="1.5"/><circle cx="8" cy="8" r="1.5"/>'
+    '<circle cx="13.5" cy="8" r="1.5"/></g>',
     "pause": '<path d="M5.5 3V13M10.5 3V13" stroke="currentColor" stroke-width="1.5"/>',
     "bell_off": '<path d="M3 11.5H13L11.7 9.5V6.3C11.7 1.4 4.3 1.4 4.3 6.3V9.5ZM6.5 13.7H9.5M2 2 14 14" fill="none" '
     'stroke="currentColor" stroke-width="1.2"/>',

@@ -59,6 +59,7 @@ QPushButton:disabled, QToolButton:disabled, QComboBox:disabled {
 QPushButton:focus, QToolButton:focus, QComboBox:focus { border-color: ${accent}; outline: none; }
 ToolButton, ToolButton:checked { background: transparent; color: ${text_secondary}; }
 ToolButton[kind="title"] { color: ${text}; font-weight: 600; }
+ToolButton[kind="graph"] { padding: 0 3px; min-height: 0; }
 ToolButton[kind="link"] { color: ${accent}; }
 ToolButton[kind="warning"] { color: ${warning_text}; }
 ToolButton[kind="filled"] { background: ${dialog_button}; color: ${text}; }

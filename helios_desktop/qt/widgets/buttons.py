@@ -37,7 +37,7 @@ class ToolButton(QToolButton):
         text: str = "",
         symbol: str = "",
         *,
-        kind: Literal["", "filled", "link", "primary", "title", "warning"] = "",
+        kind: Literal["", "filled", "graph", "link", "primary", "title", "warning"] = "",
         opens: bool = False,
     ) -> None:
         self._symbol = ""

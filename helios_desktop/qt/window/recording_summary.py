@@ -34,7 +34,8 @@ class Peak(NamedTuple):
 
 def peak_of(graph: GraphRow) -> Peak:
     """Describe the highest value of any line in the graph's time range; an empty `Peak` if there is none or it is 0."""
-    row = max(graph.legend_rows(None), key=lambda row: row.peak or 0, default=None)
+    rows = (row for row in graph.legend_rows(None) if not row.line.is_total)  # totals predate the recording
+    row = max(rows, key=lambda row: row.peak or 0, default=None)
     if row is None or not row.peak:
         return Peak()
     what = "Latency" if graph.definition.key == LATENCY else graph.definition.title

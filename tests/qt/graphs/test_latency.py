@@ -8,6 +8,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style import measures
 from helios_desktop.qt.view import ViewContext
+from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import Tasks
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
@@ -151,7 +152,7 @@ def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
     show(panel.view, live.monitor)
     assert legend(panel)[1:] == [
         ["mean", "2.5 ms", "2.5 ms", "2.5 ms"],
-        ["avg since start", "2.5 ms", "", ""],
+        ["avg since start", "2.5 ms", "2.5 ms", "2.5 ms"],
         ["min since start", "1 ms", "", ""],
         ["max since start", "900 ms", "", ""],
     ]
@@ -165,21 +166,35 @@ def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
 
 
 @pytest.mark.slow
-def test_latency_to_all_peers_has_the_colour_of_the_leader_of_its_time(panel: GraphsPanel, live: FakeCluster) -> None:
-    def colours() -> dict[str, str]:
-        return {shown.line.name: panel.drawn[0].pen_of(shown.line)[0].name() for shown in graph(panel).lines}
-
-    stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
-    for leader, term in [("node1", 4)] * 3 + [("node2", 5)] * 3:
+def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) -> None:
+    for leader, term, avg_ms in [("node1", 4, 40)] * 4 + [("node2", 5, 2)] * 3 + [("node1", 6, 7)]:
         go_on(live, 5, leader=leader, term=term)
+        stats = {"count": 9, "avg_value_ms": avg_ms, "min_value_ms": 1, "max_value_ms": 2 * avg_ms}
         live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
     show(panel.view, live.monitor)
-    old, new = (drawn(panel).drawn[0].style.colour_of(node).name() for node in ("node1", "node2"))
-    grey = panel.view.theme.text_tertiary.name()
-    assert colours() == {"avg": new, "min": grey, "max": grey}
-    panel.view.navigator.select_time((START_S + 10) * NS)
-    assert colours() == {"avg": old, "min": grey, "max": grey}
-    panel.choose_latency("append_entries", "max")
-    assert colours() == {"max": old}
+
+    rows = {name: values for name, *values in legend(panel)[1:]}
+    assert rows["node1 avg"] == ["7 ms", "40 ms", "40 ms"]
+    assert rows["node2 avg"] == ["\N{EN DASH}", "2 ms", "2 ms"]
+    placed = panel.drawn[0]
+    pens = {trace.line.name: placed.pen_of(trace.line) for trace in graph(panel).lines}
+    assert pens.keys() == rows.keys()
+    assert pens["node1 avg"] == (placed.style.colour_of("node1"), Qt.PenStyle.SolidLine)
+    assert pens["node2 max"] == (placed.style.colour_of("node2"), Qt.PenStyle.DotLine)
+
+    panel.view.navigator.select_time((START_S + 32) * NS)
+    assert graph(panel).current == {"node2 avg": 2, "node2 min": 1, "node2 max": 4}
+
     (commits,) = graph(panel, "commit_rate").lines
     assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text, "they belong to no node"
+
+
+def test_legend_stays_after_unsubscribing(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 5)
+    live.sent_subscribe("node1", ALL_TOPICS - {Topic.LATENCY})
+    go_on(live, 5)
+    show(panel.view, live.monitor)
+
+    assert graph(panel).is_off
+    assert panel.labels.tables[0].isVisible()
+    assert ["node2", "\N{EN DASH}", "4 ms", "4 ms"] in legend(panel)

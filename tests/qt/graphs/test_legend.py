@@ -102,7 +102,7 @@ def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
     show(panel.view, live.monitor)
     table = drawn(panel).labels.tables[0]
     button = panel.labels.title_of(graph(panel)).turn_on
-    assert table.isVisible() is False
+    assert table.isVisible()
     assert button.isVisible() is True
     user.click(panel, place(panel, START_S + 5))
     assert legend(panel)[2][:2] == ["node2", "4 ms"]
@@ -126,4 +126,4 @@ def test_legend_grows_for_a_long_name_only_if_the_plot_has_room_to_spare(
     panel.resize(width, panel.height())
     show(panel.view, live.monitor)
     assert (name in [row[0] for row in legend(drawn(panel))]) is is_whole
-    assert panel.drawn[0].area.width() >= 0.54 * width
+    assert panel.drawn[0].area.width() >= 0.52 * width

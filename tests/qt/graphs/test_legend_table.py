@@ -88,7 +88,7 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
     assert cells(table, lambda item: item.foreground().color() == DARK.text_tertiary) == [(3, 1), (3, 2), (3, 3)]
     assert cells(table, lambda item: item.foreground().color().name() == "#00ff00") == [(1, 0)]
     assert cells(table, lambda item: item.font().underline()) == [(0, 1), (1, 1), (2, 1)]
-    assert cells(table, lambda item: not item.icon().isNull()) == [(0, 0), (1, 0), (3, 0)]
+    assert cells(table, lambda item: not item.icon().isNull()) == [(0, 0), (1, 0), (2, 0), (3, 0)]
     assert cells(table, lambda item: item.text().endswith("… p50")) == [(1, 0)]
 
     def is_cut(item: QTableWidgetItem) -> bool:
@@ -103,7 +103,7 @@ def test_cells_have_room_and_emphasise_the_highest_peak_and_high_values(table: L
     assert round(colour.alphaF(), 1) == 0.6
     assert stroke == Qt.PenStyle.DotLine
     latency = GraphRow(standard_graphs()[0])
-    assert table_px(9, [placed.graph, latency], 12, STYLE) > table_px(9, [placed.graph], 12, STYLE)
+    assert table_px(9, [placed.graph, latency], 12) > table_px(9, [placed.graph], 12)
 
 
 @pytest.mark.parametrize(("sender", "title"), [(None, ""), ("b.example.org", "from b")])

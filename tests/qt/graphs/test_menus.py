@@ -44,7 +44,7 @@ def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -
     enlarge = "Enlarge (Esc to go back)"
     both = ["Commits", "Latency p99"]
     always = ["", "Automatic scale", "Linear scale", "Logarithmic scale", "Threshold…"]
-    always += ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…", "Time range from … to …"]
+    always += ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…"]
     for number, offered, choice, expected in (
         (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Move down", both),
         (1, [enlarge, "Move up", "(Move down)", "Remove graph"], "Enlarge", ["Latency p99"]),
@@ -126,3 +126,14 @@ def test_own_threshold_belongs_to_its_cluster(panel: GraphsPanel, live: FakeClus
     user.choose_in(actions.menu(graph(panel)), "Threshold")
     user.click(panel.findChildren(ThresholdDialog)[-1].remove)
     assert not graph(panel).reading.is_high
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("actions")
+def test_menu_button_opens_graph_menu(panel: GraphsPanel) -> None:
+    user.click(panel.labels.title_of(panel.graphs[1]).menu_button)
+    menu = QApplication.activePopupWidget()
+    assert isinstance(menu, QMenu)
+
+    user.choose_in(menu, "Remove")
+    assert titles(panel) == ["Latency p99"]

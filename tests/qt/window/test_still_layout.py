@@ -118,7 +118,7 @@ async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: 
     }
     assert placed.graph.axis.top < 10
     assert placed.graph.current["max since start"] == 750
-    assert [row.line.name for row in placed.graph.legend_rows(None) if row.peak] == ["mean"]
+    assert [row.line.name for row in placed.graph.legend_rows(None) if row.peak] == ["mean", "avg since start"]
     window.panels.charts.choose_latency("append_entries", "max")
     await settle(window)
     assert [row.peak for row in placed.graph.legend_rows(None)] == [750]
