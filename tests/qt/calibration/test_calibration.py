@@ -118,7 +118,10 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
         texts = ([model.index(row, column).data() for column in range(4)] for row in range(model.rowCount()))
         rows = {name: (number(value), number(peak)) for name, value, _usual, peak in texts if table.isVisible()}
         for name, values in true_lines(log, graph).items():
-            value, peak = rows.get(name, (None, None))
+            # The reference has one latency line, and the legend a row per leader, such as "node1 mean".
+            figures = [row for label, row in rows.items() if label.endswith(name)]
+            (value,) = [value for value, _peak in figures if value is not None] or [None]
+            peak = max((peak for _value, peak in figures if peak is not None), default=None)
             assert value == shown_as(true_value(log, graph, name, at_s), graph), (graph, name, at_s)
             true_peak = max((sent.value for sent in values if sent.at_s <= end_s), default=None)
             if true_peak is None and "counter" in graph and name in rows:
