@@ -26,12 +26,12 @@ _TOKEN: Final = re.compile(
     r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
     r'|(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
     r'|-(?P<hidden>"[^"]+"(?!\S)|\S+)'
-    r"|(?P<word>\S+)",
+    r'|(?P<word>\w+[:=]"[^"]*"(?!\S)|\S+)',
     re.DOTALL,
 )
 _VALUES: Final = re.compile(_VALUE, re.DOTALL)
 _NOT_EXCLUDABLE: Final = re.compile(r"-(since:.*|until:.*|/.+/)")
-_OPERATOR: Final = re.compile(r"^(?:OR|AND|NOT|&)$|<>|[<>]=?|[!=][=~]|[≠≤≥]|&&|\|\|?|^!")
+_OPERATOR: Final = re.compile(r"^(?:OR|AND|NOT|&)$|<>|[<>]=?|[!=][=~]|[≠≤≥\uff1c\uff1e]|\uff01\uff1d|&&|\|\|?|^!")
 _LITERAL: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|<?->|<\w+>|(?<=\w{8})==$', re.DOTALL)
 """Text that only resembles an operator: quotations, arrows, placeholders such as Go's `<nil>`, and Base64 padding."""
 _PLAIN: Final = re.compile(r'[^\s,"]+')
@@ -70,7 +70,7 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
         elif token["hidden"] is not None:
             hidden.append(_as_phrase(token["hidden"]))
         elif token["key"] is None:
-            words.append(token["word"] or _as_phrase(_unquoted(token["quoted"])))
+            words.append(_as_phrase(token["word"] or _unquoted(token["quoted"])))
         elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
             key = token["key"]
             is_hidden = bool(token["not"])

@@ -97,14 +97,29 @@ def test_time_is_read_and_written_in_the_shown_zone(time: str) -> None:
     assert filter_text(event_filter, zone) == "since:2026-12-23 00:00:00 disk"
 
 
-@pytest.mark.parametrize("text", ["term>6", "term <= 6", "-term!=6", "a OR b", "NOT a", "a && b", "node:a|b", "!a"])
+@pytest.mark.parametrize(
+    "text", ["term>6", "term <= 6", "-term!=6", "a OR b", "NOT a", "term\uff1e6", "a && b", "node:a|b", "!a"]
+)
 def test_operator_gives_hint(text: str) -> None:
     with pytest.raises(FilterTextError, match="Unsupported operator"):
         parse_filter(text)
 
 
 @pytest.mark.parametrize(
-    "text", ['"term>6"', '-"a != b"', '"OR"', "/a>b|c/", "a -> b", "a->b", "a or b", "ERROR", "<nil>", 'node:"a|b"']
+    "text",
+    [
+        '"term>6"',
+        '-"a != b"',
+        '"OR"',
+        "/a>b|c/",
+        "a -> b",
+        "a->b",
+        "a or b",
+        "ERROR",
+        "<nil>",
+        'error:"a > b"',
+        'node:"a|b"',
+    ],
 )
 def test_literal_is_not_operator(text: str) -> None:
     event_filter = parse_filter(text)

@@ -87,6 +87,7 @@ def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> No
         ('"shard1"', "shard1 moved", "shard12 moved"),
         ("shard1", "lostShard1", "lostShard12"),
         ("sha256", "sha256sum", "sha2567"),
+        ("db1001", "db1001 failed", "db10012 failed"),
         ("8e9e05c5", "8e9e05c52164694d", "8e9e05c6"),
         ("超时", "连接超时了", "时间超过"),
         ("-超时", "时间超过", "连接超时了"),
@@ -103,3 +104,15 @@ def test_word_boundaries(tmp_path: Path, text: str, match: str, other: str) -> N
     with recorded(driver.observations, tmp_path / "a.journal") as stored:
         for timeline in (stored, followed(driver.observations)):
             assert [row.rest for row in rows_of(timeline, query)] == [match]
+
+
+def test_escaped_cjk_in_raw_message(tmp_path: Path) -> None:
+    driver = three_live()
+    driver.frame("node1", "error", {"error": "first", "detail": "磁盘已满"})
+    driver.frame("node1", "error", {"error": "second", "detail": "连接超时"})
+    assert driver.observations[-1].text.isascii()
+
+    query = Query(frozenset({RowKind.ERRORS}), parse_filter("已满"))
+    with recorded(driver.observations, tmp_path / "a.journal") as stored:
+        for timeline in (stored, followed(driver.observations)):
+            assert [row.rest for row in rows_of(timeline, query)] == ["first"]
