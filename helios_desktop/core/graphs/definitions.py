@@ -90,6 +90,13 @@ class GraphLine(NamedTuple):
     is_drawn: bool = True
     sender: str = ""
 
+    def is_named(self, name: str | None) -> bool:
+        """Return whether `name` is the line's name, with or without the sender, which it shows only among several."""
+        if not self.sender:
+            return name == self.name
+        statistic = self.name.removeprefix(f"{self.sender} ")
+        return name in {statistic, f"{self.sender} {statistic}"}
+
     @property
     def member(self) -> str:
         """The node in the line's name, such as `node2` for `node2 p99`; the whole name if it contains no node."""

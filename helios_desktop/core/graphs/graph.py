@@ -218,10 +218,10 @@ class GraphRow:
         self.all_lines = [trace for line in lines for trace in self._traces(line)]
         visible_senders = {trace.line.sender for trace in self.all_lines}
         if len(visible_senders) > 1:
-            self.all_lines = self._grouped_by_sender(self.all_lines)
+            self.all_lines = self._named_by_sender(self.all_lines)
         self.sender = visible_senders.pop() if len(visible_senders) == 1 else ""
 
-        isolated_lines = [trace for trace in self.all_lines if trace.line.name == self.isolated]
+        isolated_lines = [trace for trace in self.all_lines if trace.line.is_named(self.isolated)]
         if not isolated_lines:
             self.isolated = None
         drawn_lines = [trace for trace in self.all_lines if trace.line.is_drawn]
@@ -270,14 +270,25 @@ class GraphRow:
             if trace := self._visible_line(line._replace(sender=sender), part):
                 yield trace
 
-    def _grouped_by_sender(self, traces: Sequence[ShownLine]) -> list[ShownLine]:
-        """Sort traces by sender, and prefix their names with it. Only the latest sender keeps its legend-only rows."""
+    def _named_by_sender(self, traces: Sequence[ShownLine]) -> list[ShownLine]:
+        """Prefix each trace's name with its sender. Only the latest sender keeps its legend-only rows."""
         latest_sender = sender_at(self.senders, self.data.end_s)
         if any(trace.line.is_drawn for trace in traces):
             traces = [trace for trace in traces if trace.line.is_drawn or trace.line.sender == latest_sender]
+
+        # A short legend shows only the first rows: the main statistic, starting with the current leader.
+        statistics = [trace.line.name for trace in traces]
+        traces = sorted(
+            traces,
+            key=lambda trace: (
+                statistics.index(trace.line.name),
+                trace.line.sender != latest_sender,
+                name_order(trace.line.sender),
+            ),
+        )
         return [
             trace._replace(line=trace.line._replace(name=f"{trace.line.sender} {trace.line.name}".lstrip()))
-            for trace in sorted(traces, key=lambda trace: (not trace.line.is_drawn, name_order(trace.line.sender)))
+            for trace in traces
         ]
 
     def _visible_line(self, line: GraphLine, samples: Sampled) -> ShownLine | None:

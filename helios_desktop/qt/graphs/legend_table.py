@@ -39,7 +39,8 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
         font_px: The font size.
     """
     value_px = max((measure_text(graph.definition.value_text(4.44), font_px, _BOLD) for graph in graphs), default=0)
-    texts_px = math.ceil(name_px + 2 * value_px)
+    min_value_px = measure_text(_COLUMNS[-1], font_px)
+    texts_px = math.ceil(name_px + 2 * max(value_px, min_value_px))
     title_px = math.ceil(measure_text("at 00:00:00", font_px - 1))
     return _STROKE_ROOM_PX + texts_px + title_px + 4 * _PADDING_PX + _SCROLL_BAR_PX
 
@@ -130,15 +131,18 @@ class LegendTable(QTableWidget):
         peak_row = max(range(len(rows)), key=lambda number: rows[number].peak or 0)
         for number, row in enumerate(rows):
             self._show_row(placed, number, row, px, is_highest=number == peak_row and len(rows) > 1)
-        if (peak_row, max_rows) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
-            self._scrolled_for = peak_row, max_rows
+
+        # Among several leaders, the current one comes first and matters more than an earlier peak.
+        main_row = 0 if rows[0].line.sender else peak_row
+        if (main_row, max_rows) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
+            self._scrolled_for = main_row, max_rows
             self.updateGeometries()  # the scroll bar does not know the new rows yet
-            self.scrollTo(self.model().index(peak_row, _NAME))
+            self.scrollTo(self.model().index(main_row, _NAME))
 
     def _show_row(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
         graph = placed.graph
         theme = placed.style.theme
-        is_hidden = graph.isolated not in (None, row.line.name)
+        is_hidden = graph.isolated is not None and not row.line.is_named(graph.isolated)
         self._show_name(placed, number, row, px, is_hidden=is_hidden)
 
         values = (row.value, row.usual, row.peak)
@@ -198,7 +202,7 @@ class LegendTable(QTableWidget):
         if sample:
             self.sample_opened.emit(self._graph.definition, row.line, sample)
         elif self._can_isolate(row):
-            name = None if row.line.name == self._graph.isolated else row.line.name
+            name = None if row.line.is_named(self._graph.isolated) else row.line.name
             self.isolated.emit(self._graph.definition.key, name)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:

@@ -71,7 +71,7 @@ def test_repeated_statistics_add_no_sample() -> None:
 
     for count in (10, 15, 15, 15):
         stats = {"count": count, "avg_value_ms": count, "min_value_ms": 1, "max_value_ms": 20}
-        guide.frame(GATEWAY, "latency", latency({"peer_id": "node2", "append_entries": stats}))
+        guide.frame(GATEWAY, "latency", latency({"peer_id": "node2", "append_entries": stats, "aggregated": stats}))
         guide.wait(1)
 
     series = guide.series.get(SeriesKey("peer", "node2", "avg"))

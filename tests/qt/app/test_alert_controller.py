@@ -86,7 +86,7 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     lose_leader(live)
     wait(5, live)
     recover(live)
-    choose_action(window.commands["events.incidents"])  # those of the other cluster
+    window.commands["events.incidents"].trigger()  # those of the other cluster
     assert panels.header.alerts_elsewhere == 1
     assert panels.timeline.header.unseen_button.isHidden() is True
     assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
@@ -95,7 +95,7 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     assert panels.timeline.header.unseen_button.text() == "1 new"
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
     assert panels.timeline.header.unseen_button.isVisibleTo(panels)
-    choose_action(window.commands["events.incidents"])
+    window.commands["events.incidents"].trigger()
     assert panels.timeline.header.unseen_button.isHidden()
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 

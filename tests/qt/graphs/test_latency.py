@@ -185,6 +185,24 @@ def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) 
     panel.view.navigator.select_time((START_S + 32) * NS)
     assert graph(panel).current == {"node2 avg": 2, "node2 min": 1, "node2 max": 4}
 
+
+def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: FakeCluster) -> None:
+    def lead(leader: str, term: int) -> None:
+        stats = {"count": 9, "avg_value_ms": term, "min_value_ms": 1, "max_value_ms": 20}
+        for _message in range(3):
+            go_on(live, 3, leader=leader, term=term)
+            live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
+
+    lead("node1", 4)
+    show(panel.view, live.monitor)
+    panel.view.navigator.isolate(graph(panel).definition.key, "avg")
+
+    lead("node2", 5)
+    panel.redraw()
+
+    assert [trace.line.name for trace in graph(panel).lines] == ["node2 avg", "node1 avg"]
+    assert [row[0] for row in legend(panel)[1:3]] == ["node2 avg", "node1 avg"]
+
     (commits,) = graph(panel, "commit_rate").lines
     assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text, "they belong to no node"
 

@@ -127,3 +127,14 @@ def test_legend_grows_for_a_long_name_only_if_the_plot_has_room_to_spare(
     show(panel.view, live.monitor)
     assert (name in [row[0] for row in legend(drawn(panel))]) is is_whole
     assert panel.drawn[0].area.width() >= 0.52 * width
+
+
+def test_name_fits_beside_unitless_values(panel: GraphsPanel, live: FakeCluster) -> None:
+    live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
+    go_on(live, 5)
+    show(panel.view, live.monitor)
+
+    panel.shown.choose(["metric:gauge:queue"])
+    drawn(panel)
+
+    assert [row[0] for row in legend(panel)[1:]] == ["node1"]

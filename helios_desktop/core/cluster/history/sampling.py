@@ -320,9 +320,10 @@ def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
         return False
     if before is None:
         return True
-    if after.last_contact_unix is None:
-        return after.reachable or after != before  # a response would have raised a count
-    return after.last_contact_unix != before.last_contact_unix
+    if after.last_contact_unix is not None:
+        return after.last_contact_unix != before.last_contact_unix
+    # Otherwise only the running total in `aggregated` can show that a peer has gone silent.
+    return after.reachable or after.aggregated is None or after != before
 
 
 def _find_stand_in(state: ClusterState) -> ObserverState | None:
