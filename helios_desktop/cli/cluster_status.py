@@ -7,7 +7,7 @@ from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.node_values import COMMIT_INDEX, LAG, LATENCY, TERM, NodeContext, NodeValue
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.formatting import UNKNOWN, count_text
-from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.system.terminal import escaped_line
 from helios_protocol.names import sorted_names
@@ -20,8 +20,8 @@ _COLUMNS: Final[dict[str, NodeValue[Any]]] = {
     "latency_ms": LATENCY,
 }
 """The node table's value columns, by JSON key."""
-_LATENCY_WAIT_NS: Final = 2 * NS
-"""A gateway sends its status at once, but its latency a little later, if at all."""
+_WARM_UP_NS: Final = 6 * NS
+"""Only a gateway's second status, after 5 s, can show writes. Its latency also arrives after the first status."""
 
 
 class Blocker(NamedTuple):
@@ -67,13 +67,13 @@ class ClusterStatus:
         if self.health.level is Health.CRITICAL:
             return True
         sees_no_fault = self.health.level is Health.HEALTHY or self.health.is_partial
-        return sees_no_fault and not self.silent_addresses and not self._is_latency_pending()
+        return sees_no_fault and not self.silent_addresses and not self._is_warming_up()
 
-    def _is_latency_pending(self) -> bool:
-        if any(context.node.latency for context in self.nodes):
+    def _is_warming_up(self) -> bool:
+        if self.health.writes is Writes.WORKING and any(context.node.latency for context in self.nodes):
             return False
         opened_ns = max((context.observer.connection.opened_ns or 0 for context in self.nodes), default=0)
-        return self._state.now_ns - opened_ns < _LATENCY_WAIT_NS
+        return self._state.now_ns - opened_ns < _WARM_UP_NS
 
     def blockers(self) -> list[Blocker]:
         """Return why the cluster is not ready for the next step of a rolling restart, most important first."""

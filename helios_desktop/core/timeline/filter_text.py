@@ -164,7 +164,7 @@ def _check_syntax(token: re.Match[str]) -> None:
         raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
     if token["pattern"] is None and (operator := _find_operator(token[0])):
         raise FilterTextError(
-            f'Unsupported operator “{operator}”. Use a b for both, /a|b/ for either, -a to exclude, or "quoted text".'
+            f'Unsupported operator “{operator}”. Try /term [7-9]/, /a|b/, -word to exclude, or "quotes".'
         )
 
 

@@ -79,7 +79,7 @@ async def run_status(
 
 @pytest.mark.parametrize("wait", [False, True])
 async def test_returns_once_healthy(wait: bool) -> None:
-    result = await run_status([*connect(HEALTHY, 3), *observe(LEADERLESS, range(3, 20))], wait=wait)
+    result = await run_status([*connect(HEALTHY, 7), *observe(LEADERLESS, range(7, 30))], wait=wait)
 
     assert result.code == ExitCode.SUCCESS
     assert result.out.startswith("Healthy\n")
