@@ -57,6 +57,18 @@ def test_commands_for_a_real_etcd_are_valid() -> None:
         parse(arguments)
 
 
+@needs("bash")
+def test_rolling_restart_stops_at_unready_cluster() -> None:
+    (script,) = (block for block in blocks("bash") if "restart_node" in block)
+    functions = 'restart_node() { echo "$1" >&2; }\nhelios-desktop() { echo "$@"; [ "$node" != node2 ]; }\n'
+
+    done = subprocess.run(["bash", "-c", functions + script], capture_output=True, text=True)
+
+    assert done.returncode != 0
+    assert done.stderr.split() == ["node1", "node2"]
+    assert [parse(line.split()).command.name for line in done.stdout.splitlines()] == ["status"] * 3
+
+
 def test_make_targets_in_the_docs_exist() -> None:
     targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
     wanted = {target for arguments in shown("make") for target in arguments if "=" not in target}
