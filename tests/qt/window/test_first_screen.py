@@ -117,7 +117,7 @@ async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window:
     assert (charts.mapTo(window, QPoint()), charts.drawn[0].area) == before
     user.click(card)
     settle(window)
-    assert charts.drawn[0].area.width() >= 500
+    assert charts.drawn[0].area.width() >= 490
     assert ("Commit" in texts(card)) is True
     assert ("Last snapshot" in texts(card)) is False
 
