@@ -120,7 +120,9 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
         for name, values in true_lines(log, graph).items():
             # The reference has one latency line, and the legend a row per leader, such as "node1 mean".
             figures = [row for label, row in rows.items() if label.endswith(name)]
-            (value,) = [value for value, _peak in figures if value is not None] or [None]
+            current_values = [value for value, _peak in figures if value is not None]
+            assert len(current_values) <= 1
+            value = next(iter(current_values), None)
             peak = max((peak for _value, peak in figures if peak is not None), default=None)
             assert value == shown_as(true_value(log, graph, name, at_s), graph), (graph, name, at_s)
             true_peak = max((sent.value for sent in values if sent.at_s <= end_s), default=None)
