@@ -196,10 +196,16 @@ async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
 
 def load_window() -> None:
     """Import Qt and the modules of the window. Raises `ImportError`."""
-    load_qt()
-    import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        load_qt()
+        import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
 
-    gc.freeze()  # the modules stay until the end, so no collection has to look at them
+        gc.freeze()  # the modules stay until the end, so no collection has to look at them
+    finally:
+        if was_enabled:
+            gc.enable()
 
 
 def _qt_package_problem() -> str:
