@@ -19,7 +19,6 @@ from PySide6.QtCore import QTimer
 
 from helios_desktop.cli.main import main
 from helios_desktop.core.cluster import standing, view
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.export.event_source import EventSource
@@ -37,17 +36,15 @@ from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from tests.support.guide_server import guide_server
-from tests.support.helios_days import Mood, record_days
 from tests.support.qt import user
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import ROOT
+from tests.tools.benchmarks.week import hour_length_s, week_journals
 
 CHIPS: Final = (RowKind.ELECTIONS, RowKind.ERRORS)
 WORDS: Final = ("leader", "failed", "absent", "")
 _IDLE_S: Final = "HELIOS_BENCH_IDLE_S"
 _NIGHT: Final = "HELIOS_BENCH_NIGHT"
-_REUSED_S: Final = 3 * 3_600
-"""For this long, the whole night of elections stays within the last 12 hours."""
 _TICK_MS: Final = 10
 _Steps = Generator[int, None, float]
 """Yields for how many milliseconds the event loop shall run, and returns a figure."""
@@ -56,41 +53,19 @@ _Steps = Generator[int, None, float]
 def measure(is_tiny: bool) -> list[Figure]:
     """Return the figures of the window, of the export and of the disk. All times but the pause are processor time."""
     with tempfile.TemporaryDirectory() as name:
-        folder, hour_s = (Path(name), 10) if is_tiny else (ROOT / "build" / f"bad-week-{FOLD_VERSION}", 3_600)
-        last = folder / "bad hour"
-        if not last.exists() or time.time() - last.stat().st_mtime > _REUSED_S:
-            shutil.rmtree(folder, ignore_errors=True)
-            folder.mkdir(parents=True)
-            asyncio.run(record(folder, hour_s))
-        return figures(folder, hour_s, idle_s=1 if is_tiny else 20)
-
-
-async def record(folder: Path, hour_s: int) -> None:
-    """Record five calm days as `calm`, the same with two bad days after them as `week`, and two single hours."""
-
-    def mood_at(second: int) -> Mood:
-        hour = second // hour_s
-        if 15 <= hour < 23:
-            return "errors"
-        if 39 <= hour < 47:
-            return "elections"
-        return "calm"
-
-    now_s = int(time.time())
-    await record_days(folder / "calm", now_s - 48 * hour_s, 119 * hour_s, lambda _second: "calm")
-    shutil.copy(folder / "calm", folder / "week")
-    await record_days(folder / "week", now_s, 48 * hour_s, mood_at)
-    await record_days(folder / "calm hour", now_s, hour_s, lambda _second: "calm")
-    await record_days(folder / "bad hour", now_s, hour_s, lambda _second: "elections")
+        folder = week_journals(Path(name), is_tiny=is_tiny)
+        return figures(folder, hour_length_s(is_tiny=is_tiny), idle_s=1 if is_tiny else 20)
 
 
 def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
-    """Measure with the journals that `record` has written."""
+    """Measure with the journals that `week_journals` has written."""
     empty = Peer("a start with an empty journal", asyncio.run(_run_window(None, 0))["start"])
     with JournalReader(folder / "week") as reader:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
     night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
     used = asyncio.run(_run_window(folder / "week", idle_s, night_ns))
+    clean_exit = Peer("after a clean exit", asyncio.run(_run_window(folder / "night", 0))["start"])
+    crash_s = asyncio.run(_run_window(folder / "crashed night", 0))["start"]
     with (
         patch.object(standing, "is_calm", lambda _state, _evidence: False),
         patch.object(view, "rules_for", lambda _source: RULES.values()),
@@ -103,6 +78,7 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
         Figure("a bad week: going to a time in the night of elections", used["seek"], "s", most=0.25, peer=empty),
         Figure("there: a step of 100 s", used["step"], "s", most=0.1, peer=empty),
         Figure("a bad week: start, until the first rows", used["start"], "s", most=2, peer=empty),
+        Figure("start after a crash in the night of elections", crash_s, "s", most=1.5, peer=clean_exit),
         *(
             Figure(f"a bad week: the slowest {what}", used[what], "s", most=most, peer=empty)
             for what, most in (("word", 0.5), ("chip", 0.5), ("range", 0.3))

@@ -140,11 +140,11 @@ def _metrics(member: str, rng: random.Random) -> str:
     return msgspec.json.encode(Scrape(round(rng.uniform(5, 9), 1), values, 2000)).decode()
 
 
-async def record(path: Path, source: str, hours: float, elections: int = 0) -> None:
-    """Let a monitor record that many hours of this source, as fast as it can. Only etcd can have elections."""
+async def record(path: Path, source: str, hours: float) -> None:
+    """Let a monitor record that many hours of this source, as fast as it can."""
     count = round(hours * 3600)
     is_go = source == "the Go gateway"
-    seconds = of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
+    seconds = of_etcd(count + 1) if source == "etcd" else _of_gateways(is_go=is_go)
     config = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
     appender = JournalAppender(
         path, describe_run(config, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600)

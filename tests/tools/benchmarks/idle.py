@@ -1,18 +1,22 @@
-"""What a window costs while hardly anything happens: a healthy cluster at its usual rates, and the demo.
+"""What a window costs while hardly anything happens: a healthy cluster, one with a node down, and the demo.
 
 Each window is a process of its own, as large as a user's, and records. So is the gateway, which the demo contains.
 """
 
+import asyncio
 import json
 import os
 import subprocess
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.demo.fault_client import DemoClient
 from tests.tools.benchmarks.figure import Figure
 
 SECONDS: Final = 30
@@ -54,24 +58,29 @@ sys.exit(main(arguments))
 def measure(is_tiny: bool) -> list[Figure]:
     """Shares of one core, over `SECONDS` each."""
     times_s = (0, 1) if is_tiny else (SETTLED_S, SECONDS)
-    gateway = [sys.executable, "-m", "helios_desktop.service", "--port", "0", "--node", "all", "--seed", "7"]
-    with (
-        subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as served,
-        ThreadPoolExecutor() as both,
-    ):
-        try:
-            assert served.stdout is not None
-            lines = (line for line in served.stdout if "serving node" in line)
-            addresses = [next(lines).rpartition(" at ")[2].strip() for _node in range(3)]
-            demo = both.submit(_share, *times_s, ["--demo", "--seed", "7"])
-            seen = _share(*times_s, [",".join(addresses), "--user", "admin"])
-            demo_seen = demo.result()
-        finally:
-            served.terminate()
+    with _served_cluster() as healthy, _served_cluster() as degraded, ThreadPoolExecutor() as pool:
+        asyncio.run(DemoClient(degraded[0], "admin", "admin123").fault({"fault": "stop", "node": "node3"}))
+        sources = [[",".join(addresses), "--user", "admin"] for addresses in (healthy, degraded)]
+        sources.append(["--demo", "--seed", "7"])
+        healthy_share, degraded_share, demo_share = pool.map(partial(_share, *times_s), sources)
     return [
-        Figure("idle, the window visible", seen * 100, "% of a core", most=3),
-        Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=5),
+        Figure("idle, the window visible", healthy_share * 100, "% of a core", most=3),
+        Figure("idle, with one node down", degraded_share * 100, "% of a core", most=3),
+        Figure("idle, the demo with its simulation", demo_share * 100, "% of a core", most=5),
     ]
+
+
+@contextmanager
+def _served_cluster() -> Iterator[list[str]]:
+    """Run a demo server, and yield its three nodes' URLs."""
+    gateway = [sys.executable, "-m", "helios_desktop.service", "--port", "0", "--node", "all", "--seed", "7"]
+    with subprocess.Popen(gateway, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as server:
+        try:
+            assert server.stdout is not None
+            lines = (line for line in server.stdout if "serving node" in line)
+            yield [next(lines).rpartition(" at ")[2].strip() for _node in range(3)]
+        finally:
+            server.terminate()
 
 
 def _share(settled_s: int, seconds: int, arguments: Sequence[str]) -> float:

@@ -66,7 +66,7 @@ METHODS: Final = {
     ),
     "idle": (
         "A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it "
-        "draws each second, and costs more."
+        "draws each second, and costs more. So does a window with one node down, because it counts the seconds."
     ),
     "memory-growth": (
         "Eight hours of the demo at 50×: growth of allocated memory in the last two. To find leaks, the limits on kept "
@@ -75,7 +75,7 @@ METHODS: Final = {
         "metrics each and a latency every second. It runs in virtual time, until eight hours add less than 1 %."
     ),
     "open-week": (
-        "A recorded week of three etcd members, compared with a start of the window without a recording. A copy that "
+        "The journal of `bad-week`, compared with a start of the window without a recording. A copy that "
         "is marked as an older version's is compared with the original."
     ),
     "disk-per-day": "The journal of three calm nodes: two virtual hours, scaled to a day.",
@@ -99,7 +99,8 @@ METHODS: Final = {
     "bad-week": (
         "A live window whose journal has a week of three Helios nodes, with an error every second for eight hours, and "
         "an election every 20 s for another eight. Times are processor time until the program is idle again; "
-        "seeks and steps are the mean of five. A run within three hours of the first reuses the journal."
+        "seeks and steps are the mean of five. The crash is simulated by removing the night's final checkpoint. "
+        "A run within three hours of the first reuses the journal."
     ),
 }
 

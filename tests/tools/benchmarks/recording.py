@@ -1,7 +1,5 @@
-"""A recorded week of three etcd members is opened, its incidents are listed, and its report is written."""
+"""A recorded week of three Helios nodes is opened, its incidents are listed, and its report is written."""
 
-import asyncio
-import hashlib
 import os
 import shutil
 import sqlite3
@@ -13,27 +11,18 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from tests.tools.benchmarks.day import record
 from tests.tools.benchmarks.figure import Figure, Peer
-from tests.tools.benchmarks.process import ROOT
 from tests.tools.benchmarks.start import first_paint_s
+from tests.tools.benchmarks.week import week_journals
 
 ROUNDS: Final = 3
-HOURS: Final = 7 * 24
-ELECTIONS: Final = 14
-_WRITERS: Final = (
-    "helios_desktop/core/journal/**/*.py",
-    "helios_desktop/core/cluster/**/*.py",
-    "tests/tools/benchmarks/day.py",
-)
-"""The code that decides what a recording contains."""
 
 
 def measure(is_tiny: bool) -> list[Figure]:
     """Return the best of some runs of each, in turn with starts of the window without a recording."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
-        path = week(folder, is_tiny=is_tiny)
+        path = week_journals(folder, is_tiny=is_tiny) / "week"
         older = _as_older_version(path, folder / "older.helios")
         rounds = [
             (
@@ -55,30 +44,11 @@ def measure(is_tiny: bool) -> list[Figure]:
     ]
 
 
-def week(folder: Path, *, is_tiny: bool) -> Path:
-    """Return the recorded week; if `is_tiny`, three minutes, which are put into `folder`."""
-    return _recording(folder, 0.05) if is_tiny else _recording(ROOT / "build" / "bench", HOURS)
-
-
 def _as_older_version(path: Path, copy: Path) -> Path:
     shutil.copyfile(path, copy)
     with closing(sqlite3.connect(copy)) as connection:
         connection.executescript("UPDATE run SET fold = fold - 1; UPDATE checkpoint SET fold = fold - 1")
     return copy
-
-
-def _recording(folder: Path, hours: float) -> Path:
-    """Return a recording in this folder. Creating a week takes minutes, so it is kept until the code changes."""
-    code = b"".join(path.read_bytes() for pattern in _WRITERS for path in sorted(ROOT.glob(pattern)))
-    path = folder / f"{hashlib.sha256(code).hexdigest()[:12]}.helios"
-    if not path.exists():
-        folder.mkdir(parents=True, exist_ok=True)
-        for old in folder.glob("*.helios*"):
-            old.unlink()
-        unfinished = folder / "unfinished.helios"
-        asyncio.run(record(unfinished, "etcd", hours, ELECTIONS))
-        unfinished.rename(path)
-    return path
 
 
 def _command_s(home: Path, *arguments: str) -> float:

@@ -1,4 +1,4 @@
-"""From the start of the process to the first paint, and to live demo data in the widgets.
+"""From the start of the process to the first paint, and until the demo's graphs and rows are visible.
 
 The yardstick is a bare PySide6 + pyqtgraph window on the same loop library, started in turn with ours.
 """
@@ -66,9 +66,9 @@ arguments = sys.argv[1:]
 def is_complete(window):
     if not arguments:
         return True
-    timeline = window.panels.timeline
-    has_title = window.panels.header.headline.text
-    return has_title and (timeline.model.rowCount() or "--demo" in arguments)
+    panels = window.panels
+    has_graphs = any(placed.graph.lines for placed in panels.charts.drawn)
+    return has_graphs and panels.timeline.model.rowCount()
 
 def opened(window):
     window.installEventFilter(painted)
@@ -104,7 +104,7 @@ def measure(is_tiny: bool) -> list[Figure]:
     peer = Peer("a bare window", statistics.median(bare))
     return [
         Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
-        Figure("process start to live demo data", statistics.median(live), "s", most=3.3, peer=peer),
+        Figure("process start to the demo's graphs and rows", statistics.median(live), "s", most=5.2, peer=peer),
     ]
 
 
