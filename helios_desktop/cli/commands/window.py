@@ -196,16 +196,10 @@ async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
 
 def load_window() -> None:
     """Import Qt and the modules of the window. Raises `ImportError`."""
-    was_enabled = gc.isenabled()
-    gc.disable()
-    try:
-        load_qt()
-        import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
+    load_qt()
+    import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
 
-        gc.freeze()  # the modules stay until the end, so no collection has to look at them
-    finally:
-        if was_enabled:
-            gc.enable()
+    gc.freeze()  # the modules stay until the end, so no collection has to look at them
 
 
 def _qt_package_problem() -> str:

@@ -1,8 +1,6 @@
 """The times without writes or without data, which the window and the report shade in every graph."""
 
-from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -77,16 +75,8 @@ def _bands_of(period: GraphPeriod) -> Iterator[Band]:
                 since_ns = gap.until_ns or last_ns
         if since_ns <= max(blind.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
             yield Band(since_ns, end_ns)
-    ended = state.outages[: bisect_right(state.outages, last_ns, key=lambda outage: outage.ended_ns or last_ns + 1)]
-    yield from _ended_bands(ended, first_ns)
     is_stopped = state.health.writes is Writes.STOPPED
-    yield from (_outage_band(outage, first_ns, last_ns, is_stopped) for outage in state.outages[len(ended) :])
-
-
-@lru_cache(maxsize=16)
-def _ended_bands(outages: tuple[Outage, ...], first_ns: int) -> list[Band]:
-    """These bands are kept from frame to frame: a bad night has thousands."""
-    return [_outage_band(outage, first_ns, outage.ended_ns or outage.lasted_until_ns, False) for outage in outages]
+    yield from (_outage_band(outage, first_ns, last_ns, is_stopped) for outage in state.outages)
 
 
 def _outage_band(outage: Outage, first_ns: int, last_ns: int, is_stopped: bool) -> Band:

@@ -75,6 +75,8 @@ HISTORY_NS: Final = 86_400 * NS
 """What a gateway has recorded is fetched this far back."""
 RECENT_NS: Final = 900 * NS
 """The graphs go this far back for a gateway's new client; older values are in the history."""
+_JOURNALED_EVENTS: Final = DEFAULT_CAPACITY // 4
+"""Event log capacity if older events can be read from the journal. The memory budget scales with it."""
 _RECENT_EVENTS: Final = 2_000
 """`keeps_recent_only` keeps this many events, so that a later message can still complete an earlier event."""
 
@@ -140,6 +142,7 @@ class Monitor:
             started_ns = now_ns() if config.past is None else config.past.since_ns
             self._projection = blank_projection(started_ns, max_events=max_events)
         else:
+            max_events = min(max_events, _JOURNALED_EVENTS)
             self._projection = blank_projection(appender.started_ns, appender.first_event, max_events)
             self._journal = ProjectionWriter(appender, self._projection)
 

@@ -153,7 +153,7 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
         value = metrics[name].value
         at_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
         history = store.get(key)
-        if history is not None and history.last_s == at_ns / NS and history.values[-1] == value:
+        if history is not None and history.last_s == at_ns / NS and history.last_value == value:
             history.resume()
         elif observer.connection.is_catching_up:
             continue  # the gateway repeats old values after a reconnect
@@ -168,7 +168,7 @@ def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState,
     key = SeriesKey("delay", "", "value", observer.name)
     delay_s = round(observer.metrics_clock.delay_ns / NS, 3)
     history = store.get(key)
-    if history is None or history.values[-1] != delay_s:
+    if history is None or history.last_value != delay_s:
         store.append(key, delay_s, state, observer, at_ns, valid_s=math.inf)
 
 
@@ -179,7 +179,7 @@ def _add_total(
     is_resent = total.at_ns == observer.resent_ns
     history = store.get(key)
     if history is not None and history.is_lasting:
-        if is_resent and history.values[-1] == total.metric.value:
+        if is_resent and history.last_value == total.metric.value:
             return
         # After a long pause, the age no longer matters, and the first error of the day must have its rate.
         if total.at_ns / NS - history.last_s > MAX_VALID_S:

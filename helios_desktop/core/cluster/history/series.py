@@ -2,6 +2,7 @@
 
 import math
 from array import array
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final, Literal, Protocol, get_args
 
@@ -17,7 +18,6 @@ from helios_protocol.topics import Topic
 
 CAPACITY: Final = 14_400
 """A series keeps this many samples: four hours at one per second."""
-_FIRST_CAPACITY: Final = 256
 ROUND_TRIP_VALID_S: Final = 45.0
 """etcd publishes the round trip to a peer only every 30 s."""
 MEAN_VALID_S: Final = 45.0
@@ -32,9 +32,8 @@ _MISSED_PERIODS: Final = 3
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
 _STORED_DTYPE: Final = "<f8"
-_FLOAT_BYTES: Final = 8
-SAMPLE_BYTES: Final = 4 * _FLOAT_BYTES
-"""A sample is a time and a value, and the ring buffer has two copies of each."""
+SAMPLE_BYTES: Final = 16
+"""A sample is a time and a value."""
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value", "interval mean"]
@@ -241,25 +240,9 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
 
 
 class Series:
-    """The latest `CAPACITY` samples, oldest first. Times never fall, and every value is a finite number.
+    """The latest `CAPACITY` samples, oldest first. Times never fall, and every value is a finite number."""
 
-    `times_s` and `values` are views of a buffer that the next samples change: use them immediately, or copy them.
-    """
-
-    __slots__ = (
-        "_breaks_s",
-        "_capacity",
-        "_count",
-        "_limit",
-        "_period_s",
-        "_start",
-        "_times",
-        "_values",
-        "ends_s",
-        "last_s",
-        "origin",
-        "version",
-    )
+    __slots__ = ("_breaks_s", "_limit", "_period_s", "_times", "_values", "ends_s", "last_s", "origin", "version")
 
     def __init__(self) -> None:
         self.version = 0
@@ -270,35 +253,34 @@ class Series:
         """The time of the latest sample; minus infinity before the first."""
         self.origin = ""
 
-        self._capacity = _FIRST_CAPACITY
         self._limit = CAPACITY
-        # A ring buffer with a second copy behind it, so that the latest samples are always one contiguous range.
-        # `array` is faster than numpy at writing single values; numpy reads the same memory.
-        self._times = _buffer(_FIRST_CAPACITY)
-        self._values = _buffer(_FIRST_CAPACITY)
-        self._start = 0
-        self._count = 0
-
+        self._times = array("d")
+        self._values = array("d")
         self._breaks_s: list[float] = []
         self._period_s = STATUS_PERIOD_S
 
     def __len__(self) -> int:
-        return self._count
+        return len(self._times)
 
     @property
     def is_full(self) -> bool:
         """Whether older samples may have been dropped."""
-        return self._count >= self._limit
+        return len(self) >= self._limit
 
     @property
     def times_s(self) -> Array:
-        """The time of each sample in seconds since the Unix epoch, oldest first."""
-        return np.frombuffer(self._times)[self._start : self._start + self._count]
+        """A copy of the sample times in seconds since the Unix epoch, oldest first."""
+        return np.array(self._times)
 
     @property
     def values(self) -> Array:
-        """The values at `times_s`."""
-        return np.frombuffer(self._values)[self._start : self._start + self._count]
+        """A copy of the values at `times_s`."""
+        return np.array(self._values)
+
+    @property
+    def last_value(self) -> float:
+        """The latest value. Raises `IndexError` if the series is empty."""
+        return self._values[-1]
 
     @property
     def breaks_s(self) -> Array:
@@ -315,9 +297,9 @@ class Series:
 
         The last sample is always included, so that a reader who begins with this tail knows a value that lasts.
         """
-        count = min(max(1, self.version - since_version), self._count)
-        times = self.times_s[self._count - count :]
-        values = self.values[self._count - count :]
+        count = min(max(1, self.version - since_version), len(self))
+        times = self.times_s[len(self) - count :]
+        values = self.values[len(self) - count :]
         breaks_s = [break_s for break_s in self._breaks_s if count and break_s >= times[0]]
         return SeriesTail(
             times=times.astype(_STORED_DTYPE).tobytes(),
@@ -341,10 +323,8 @@ class Series:
         times, values, breaks_s, ends_s = arrays_of(tails, CAPACITY)
 
         series = cls()
-        while series._capacity < len(times):
-            series._resize(2 * series._capacity)
-        series._write(times, values)
-        series._count = len(times)
+        series._times.frombytes(times.astype(float).tobytes())
+        series._values.frombytes(values.astype(float).tobytes())
 
         series.version = len(times)
         series.last_s = float(times[-1])
@@ -378,9 +358,11 @@ class Series:
 
         end_s = self.ends_s.get(self.last_s)
         if end_s is not None and not passed_s:
-            self._count -= 1  # the new value replaces the last one, which has the same time
+            # The new value replaces the last one, which has the same time.
+            self._times.pop()
+            self._values.pop()
             del self.ends_s[time_s]
-        elif self._count:
+        elif len(self):
             has_ended = passed_s > _MISSED_PERIODS * self._period_s if end_s is None else time_s > end_s
             if is_after_gap or has_ended or origin != self.origin:
                 if end_s is not None:
@@ -396,20 +378,9 @@ class Series:
         self.last_s = time_s
         self.origin = origin
 
-        if self._count == self._capacity:
-            if self._capacity < self._limit:
-                self._resize(2 * self._capacity)
-            else:
-                self._drop_oldest()
-
-        # Inlined for speed: this runs for every sample.
-        capacity = self._capacity
-        slot = (self._start + self._count) % capacity
-        self._times[slot] = time_s
-        self._times[slot + capacity] = time_s
-        self._values[slot] = value
-        self._values[slot + capacity] = value
-        self._count += 1
+        self._times.append(time_s)
+        self._values.append(value)
+        self._drop_oldest(len(self) - self._limit)
         self.version += 1
 
     def end(self, time_s: float) -> None:
@@ -434,42 +405,21 @@ class Series:
 
     def drop_before(self, time_s: float) -> None:
         """Drop the samples before `time_s` (seconds since the Unix epoch), but never the last remaining sample."""
-        while self._count > 1 and self._times[self._start] < time_s:
-            self._drop_oldest()
+        self._drop_oldest(min(bisect_left(self._times, time_s), len(self) - 1))
 
     def limit(self, count: int) -> None:
         """Keep only the latest `count` samples from now on."""
         self._limit = count
-        while self._count > count:
-            self._drop_oldest()
-        if self._capacity > count:
-            self._resize(count)
+        self._drop_oldest(len(self) - count)
 
-    def _drop_oldest(self) -> None:
-        self.ends_s.pop(self._times[self._start], None)
-        self._start = (self._start + 1) % self._capacity
-        self._count -= 1
-        while self._breaks_s and self._breaks_s[0] <= self._times[self._start]:
-            del self._breaks_s[0]
-
-    def _resize(self, capacity: int) -> None:
-        times = self.times_s
-        values = self.values
-        self._capacity = min(capacity, self._limit)
-        self._times = _buffer(self._capacity)
-        self._values = _buffer(self._capacity)
-        self._start = 0
-        self._write(times, values)
-
-    def _write(self, times: Array, values: Array) -> None:
-        """Write samples to the beginning of the buffer, and to its copy."""
-        for start in (0, self._capacity):
-            np.frombuffer(self._times)[start : start + len(times)] = times
-            np.frombuffer(self._values)[start : start + len(values)] = values
-
-
-def _buffer(capacity: int) -> "array[float]":
-    return array("d", bytes(2 * capacity * _FLOAT_BYTES))
+    def _drop_oldest(self, count: int) -> None:
+        if count <= 0:
+            return
+        for time_s in self._times[:count]:
+            self.ends_s.pop(time_s, None)
+        del self._times[:count]
+        del self._values[:count]
+        del self._breaks_s[: bisect_right(self._breaks_s, self._times[0])]
 
 
 def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:

@@ -25,7 +25,7 @@ from helios_protocol.timestamps import NS, EpochNs
 
 MAX_SERIES: Final = 2_000
 """A cluster has at most this many series, because a server can invent a new peer with each message."""
-MAX_BYTES: Final = 64 * 1024 * 1024
+MAX_BYTES: Final = 32 * 1024 * 1024
 """This limits a cluster's samples. With many series, each keeps fewer, but all since the last checkpoint."""
 _MAX_CHECKED_GAPS: Final = 64
 _FROM_THE_LEADER: Final = ("rpc", "peer")
