@@ -116,16 +116,20 @@ class JournalAppender:
         is_due = self._since_checkpoint >= CHECKPOINT_EVERY or self._bytes_since_checkpoint >= CHECKPOINT_BYTES
         return (is_due or self._writer_thread.needs_checkpoint) and not self._queue.is_dropping
 
-    def record(self, *recorded: RecordedObservation) -> None:
+    def record(self, *recorded: RecordedObservation, replay_cost: int = 1) -> None:
         """Queue observations with their numbered events for writing, oldest first. This call does not block.
 
         Observations beyond `max_waiting_bytes` are dropped, and counted in `lost`. Check `wants_checkpoint` afterwards.
+
+        Args:
+            *recorded: The observations.
+            replay_cost: How many times each observation counts towards `CHECKPOINT_EVERY`.
         """
         lost = self._queue.lost
         put_bytes = self._queue.put_bytes
         self._queue.put(recorded)
         self._bytes_since_checkpoint += self._queue.put_bytes - put_bytes
-        self._since_checkpoint += len(recorded)
+        self._since_checkpoint += replay_cost * len(recorded)
         if self._queue.lost != lost:
             if not self._writer_thread.needs_checkpoint:
                 _log.error("observations cannot be recorded: %s", self._queue.reason)

@@ -25,6 +25,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.histories import History, choose_history, key_of, read_last_seen
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.fetching import fetch_history
+from helios_desktop.core.recordings.recovery import checkpoint_crashed_run
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.files import is_locked, remove, remove_lock
 from helios_desktop.core.system.threads import in_thread
@@ -82,6 +83,7 @@ async def watch(
     while True:
         default_path = journal_of(config, folder, now_ns())
         history = await in_thread(partial(_history_of, config, default_path))
+        await in_thread(partial(checkpoint_crashed_run, history.path))
         last_seen = await in_thread(partial(read_last_seen, history.path))
         steady_ns = make_clock(now_ns)
         make_monitor = partial(

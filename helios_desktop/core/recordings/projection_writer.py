@@ -1,6 +1,7 @@
 """Records the observations of a projection, with regular checkpoints of its state."""
 
 from collections.abc import Mapping, Sequence
+from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
 from helios_desktop.core.cluster.history.series_store import Versions, new_samples, versions
@@ -9,6 +10,10 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.model.event import RecordedObservation
 from helios_protocol.timestamps import EpochNs
+
+_LONG_INCIDENT_SPANS: Final = 5
+_LONG_INCIDENT_COST: Final = 4
+"""A long incident, such as a night of elections, is much slower to replay. More checkpoints keep seeks fast."""
 
 
 def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
@@ -45,7 +50,9 @@ class ProjectionWriter:
 
     def record(self, observations: Sequence[RecordedObservation]) -> None:
         """Queue the observations that the projection has just applied for writing, and a checkpoint if one is due."""
-        self.appender.record(*observations)
+        incidents = self._projection.state.open_incidents
+        has_long_incident = any(len(incident.spans) >= _LONG_INCIDENT_SPANS for incident in incidents)
+        self.appender.record(*observations, replay_cost=_LONG_INCIDENT_COST if has_long_incident else 1)
         if self.appender.wants_checkpoint:
             self.put_checkpoint()
 

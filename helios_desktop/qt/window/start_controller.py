@@ -98,7 +98,8 @@ class StartController:
         return () if member_source() is None else (action,)
 
     def refresh(self) -> None:
-        """Update the start page's indication that the demo is still generating its initial history."""
+        """Tell the start page about clusters that are still opening."""
+        self.page.set_cluster_opening(is_opening=not all(cluster.is_ready.is_set() for cluster in self._host.opened))
         self.page.show_demo_starting(
             "simulating", is_true=any(cluster.is_running_past for cluster in self._host.opened)
         )

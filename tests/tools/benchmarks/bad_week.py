@@ -86,7 +86,7 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
         Figure("the longest pause of the window meanwhile", used["pause"] * 1_000, "ms", most=200),
         Figure("idle, with the bad night in view", used["idle"] * 100, "% of a core", most=5),
         Figure("a bad week: the default export, per row", _export_us(folder / "week"), "µs", most=1.5, peer=calm_rows),
-        Figure("an hour of elections on disk", size_of(folder / "bad hour") / 1e6, "MB", most=5, peer=calm_hour),
+        Figure("an hour of elections on disk", size_of(folder / "bad hour") / 1e6, "MB", most=10, peer=calm_hour),
     ]
 
 

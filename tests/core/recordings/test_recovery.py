@@ -1,0 +1,94 @@
+"""Checkpoints after a crash and during a long incident."""
+
+import sqlite3
+from contextlib import closing
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
+from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.recordings.recovery import checkpoint_crashed_run
+from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.system.files import WriterLock, is_locked
+from tests.core.journal.life import without_pending
+from tests.support.fakes import START_S
+from tests.support.helios_days import record_days
+
+
+def execute(path: Path, statement: str) -> list[int]:
+    with closing(sqlite3.connect(path)) as connection, connection:
+        return [value for (value,) in connection.execute(statement)]
+
+
+def checkpoints(path: Path) -> list[int]:
+    return execute(path, "SELECT seq FROM checkpoint ORDER BY seq")
+
+
+def final_contents(path: Path) -> tuple[object, ...]:
+    with JournalReader(path) as reader:
+        projection = position_at(reader, reader.seq_at(LAST)).projection
+    samples = {key: (series.values.tolist(), series.breaks_s.tolist()) for key, series in projection.series.items()}
+    return without_pending(projection.state), projection.log.end, samples
+
+
+@pytest.fixture
+async def crashed(tmp_path: Path) -> Path:
+    """A journal whose run has neither an end nor a final checkpoint."""
+    path = tmp_path / "a.journal"
+    await record_days(path, START_S, 400, lambda _second: "calm")
+    execute(path, "DELETE FROM checkpoint WHERE seq = (SELECT max(seq) FROM checkpoint)")
+    execute(path, "UPDATE run SET ended_ns = NULL")
+    return path
+
+
+def test_recovery_stores_replayed_state(crashed: Path) -> None:
+    replayed = final_contents(crashed)
+
+    checkpoint_crashed_run(crashed)
+
+    assert checkpoints(crashed)[-1:] == execute(crashed, "SELECT max(last_seq) FROM chunk")
+    assert final_contents(crashed) == replayed
+    assert execute(crashed, "SELECT count(ended_ns) FROM run") == [0]
+    assert not is_locked(crashed)
+
+
+def test_journal_in_use_is_unchanged(crashed: Path) -> None:
+    before = checkpoints(crashed)
+    lock = WriterLock(crashed)
+    assert lock.acquire()
+
+    checkpoint_crashed_run(crashed)
+    lock.release()
+
+    assert checkpoints(crashed) == before
+
+
+def test_older_run_is_unchanged(crashed: Path) -> None:
+    execute(crashed, "UPDATE run SET fold = fold - 1")
+    before = checkpoints(crashed)
+
+    checkpoint_crashed_run(crashed)
+
+    assert checkpoints(crashed) == before
+
+
+def test_damaged_journal_is_unchanged(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+    path.write_bytes(b"not a database")
+
+    checkpoint_crashed_run(path)
+
+    assert path.read_bytes() == b"not a database"
+
+
+@pytest.mark.slow
+async def test_elections_get_more_checkpoints(tmp_path: Path) -> None:
+    path = tmp_path / "a.journal"
+
+    await record_days(path, START_S, 900, lambda second: "calm" if second < 300 else "elections")
+
+    intervals = [later - earlier for earlier, later in pairwise([0, *checkpoints(path)])]
+    assert intervals[0] >= CHECKPOINT_EVERY
+    assert intervals[-2] < CHECKPOINT_EVERY / 3
