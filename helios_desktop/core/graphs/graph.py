@@ -1,7 +1,7 @@
 """One graph: its lines in the visible time range, its axis, and the values beside it."""
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -262,11 +262,46 @@ class GraphRow:
             ):
                 yield first_s, last_s
 
+    def update_latest(self, data: VisibleData) -> bool:
+        """Update only each line's latest value, which is much cheaper than `update` for a long time range.
+
+        Returns:
+            False if `update` is needed too, because a line has ended or resumed, or has left its drawn range.
+        """
+        self.data = data
+        lines = {trace.line.key: trace.line for trace in self.all_lines}
+        parts = {key: self._samples_by_sender(line) for key, line in lines.items()}
+
+        traces = {}
+        for trace in self.all_lines:
+            line = trace.line
+            samples = parts[line.key].get(line.sender, trace.samples)
+            if line.key.kind == "counter":
+                samples = rates_of(data.periods, line.key, samples).shown
+
+            current = value_at(samples, data.end_s)
+            if self._has_ended(line, current) != trace.has_ended:
+                return False
+            drawn = trace.visible.values
+            if current and not drawn.min(initial=math.inf) <= current[1] <= drawn.max(initial=-math.inf):
+                return False
+            traces[line] = trace._replace(samples=samples, last=current or trace.last)
+
+        self.all_lines = list(traces.values())
+        self.lines = [traces[trace.line] for trace in self.lines]
+        self.read(data.pointed_ns)
+        return True
+
+    def _has_ended(self, line: GraphLine, current: Point | None) -> bool:
+        return current is None or self.is_off or is_outdated(self.definition, line, self.data)
+
+    def _samples_by_sender(self, line: GraphLine) -> Mapping[str, Sampled]:
+        samples = samples_of(self.data.periods, line.key)
+        return by_sender(samples, self.senders) if line.has_sender else {"": samples}
+
     def _traces(self, line: GraphLine) -> Iterator[ShownLine]:
         """Yield the visible part of a line, as one trace per node that measured it."""
-        samples = samples_of(self.data.periods, line.key)
-        parts = by_sender(samples, self.senders) if line.has_sender else {"": samples}
-        for sender, part in parts.items():
+        for sender, part in self._samples_by_sender(line).items():
             if trace := self._visible_line(line._replace(sender=sender), part):
                 yield trace
 
@@ -319,7 +354,7 @@ class GraphRow:
         if self.definition.is_stepped:
             points = stepped(points)
         current = value_at(samples, data.end_s)
-        has_ended = current is None or self.is_off or is_outdated(self.definition, line, data)
+        has_ended = self._has_ended(line, current)
         return ShownLine(line, samples, visible, points, current or last, has_ended, levels)
 
     def _placeholder(self) -> str:

@@ -68,6 +68,8 @@ _CALM_REDRAW_NS: Final = 4_900_000_000
 """This is the time between two statuses of a node."""
 _CALM_STEPS: Final = 60
 """While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
+_MAX_PLOT_AGE_NS: Final = 30 * NS
+"""A long range is plotted at least this often, even if it has not moved by a whole pixel."""
 
 
 class GraphCanvas(QWidget):
@@ -123,6 +125,7 @@ class GraphCanvas(QWidget):
         self.drawn: Sequence[PlacedGraph] = ()
         self.flags: Sequence[TimeFlag] = ()
         self._drawn_ns = 0
+        self._plotted_ns = 0
         self._is_stale = False
 
         # The layout
@@ -300,7 +303,10 @@ class GraphCanvas(QWidget):
             period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // steps))
 
         if self._is_stale or (view.is_present and abs(view.end_ns - self._drawn_ns) >= period_ns):
-            self._update(view.source)
+            if self._is_plot_current():
+                self._update_values(view.source)
+            else:
+                self._update(view.source)
         elif view.is_present and _lags(self._card_state) != _lags(self.data.card_state):
             self._show_card_state()
 
@@ -427,9 +433,33 @@ class GraphCanvas(QWidget):
         memory_start_ns = start_of(source.series, self.view.end_ns)
         return min(memory_start_ns, self._loader.first_ns or memory_start_ns) / NS
 
+    def _is_plot_current(self) -> bool:
+        """Return whether the cluster is unchanged, and the plots would move by less than a pixel."""
+        view = self.view
+        is_following = self.scale.until_ns >= self._drawn_ns
+        is_unchanged = view.is_calm and view.latest.role_spans == self.data.state.role_spans
+        max_age_ns = min(self.scale.span_ns // max(1, self.scale.width_px), _MAX_PLOT_AGE_NS)
+        return not self._is_stale and is_following and is_unchanged and 0 <= view.end_ns - self._plotted_ns < max_age_ns
+
+    def _update_values(self, source: ClusterSource) -> None:
+        """Update the current values in the titles, legends and graph list, without plotting again."""
+        self._drawn_ns = self.view.end_ns
+        self.scale = self.scale._replace(until_ns=max(self.scale.until_ns, self._drawn_ns))
+        old_keys = series_keys(self.data.periods)
+        periods = self._loader.request(self.view, source, self.scale)
+        self.data = self._visible_data(periods, self.data.node)
+        if series_keys(periods) != old_keys or not all(graph.update_latest(self.data) for graph in self.graphs):
+            self._update(source)
+            return
+
+        self._describe()
+        self._fill_tables()
+        self.updated.emit()
+
     def _update(self, source: ClusterSource) -> None:
         view = self.view
         self._drawn_ns = view.end_ns
+        self._plotted_ns = view.end_ns
 
         is_still = self._holds_still()
         if not is_still:

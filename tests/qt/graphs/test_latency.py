@@ -216,3 +216,19 @@ def test_legend_stays_after_unsubscribing(panel: GraphsPanel, live: FakeCluster)
     assert graph(panel).is_off
     assert panel.labels.tables[0].isVisible()
     assert ["node2", "\N{EN DASH}", "4 ms", "4 ms"] in legend(panel)
+
+
+@pytest.mark.parametrize(("p99_ms", "is_plotted"), [(5, False), (90, True)])
+def test_long_range_keeps_values_current(panel: GraphsPanel, live: FakeCluster, p99_ms: int, is_plotted: bool) -> None:
+    """Until the plot moves by a pixel, only a new peak causes a redraw."""
+    run(live, 35, p99_ms=8)
+    run(live, 35, p99_ms=4)
+    show(panel.view, live.monitor)
+    panel.range.follow(24 * 3_600)
+    sample_count = len(samples(drawn(panel)))
+
+    run(live, 5, p99_ms=p99_ms)
+    panel.refresh()
+
+    assert ["node2", f"{p99_ms} ms"] in [row[:2] for row in legend(panel)]
+    assert (len(samples(panel)) > sample_count) is is_plotted
