@@ -165,6 +165,12 @@ OFF_READING: Final = GraphReading("Off", is_old=True)
 """The reading while the graph's subscription is off."""
 
 
+def _has_new_extreme(drawn: Samples, recent: Samples) -> bool:
+    is_lower = recent.values < drawn.values.min(initial=math.inf)
+    is_higher = recent.values > drawn.values.max(initial=-math.inf)
+    return bool(is_lower.any() or is_higher.any())
+
+
 class GraphRow:
     """One graph. Call `update` when the data or the time range changed.
 
@@ -196,6 +202,7 @@ class GraphRow:
         self.sender = ""
         self.axis = AxisRange(0.0, 1.0)
         self._summaries: list[LegendRow] | None = None
+        self._lines_by_key: dict[SeriesKey, GraphLine] = {}
 
         # These also depend on the pointer, so `read` computes them.
         self.reading = GraphReading()
@@ -206,8 +213,7 @@ class GraphRow:
     def update(self, data: VisibleData) -> None:
         """Compute the lines, the axis and the reading for the time range."""
         self.data = data
-        topic = self.definition.topic
-        self.off = [] if topic is None else visible_off_spans(data.periods, topic, data.scale)
+        self.off = self._off_spans()
 
         lines = self.definition.lines(series_keys(data.periods), data.state)
         has_sender = any(line.has_sender for line in lines)
@@ -215,6 +221,7 @@ class GraphRow:
         if data.node is not None:
             lines = [line for line in lines if line.member == data.node or not line.is_member]
 
+        self._lines_by_key = {line.key: line for line in lines}
         self.all_lines = [trace for line in lines for trace in self._traces(line)]
         visible_senders = {trace.line.sender for trace in self.all_lines}
         if len(visible_senders) > 1:
@@ -266,24 +273,32 @@ class GraphRow:
         """Update only each line's latest value, which is much cheaper than `update` for a long time range.
 
         Returns:
-            False if `update` is needed too, because a line has ended or resumed, or has left its drawn range.
+            False if `update` is needed too, because a line has started or ended, or has a new minimum or maximum.
         """
+        # Samples can be stamped slightly before they arrive, so the ranges of successive calls overlap.
+        recent_s = (self.data.end_s - FRESH_S, math.inf)
         self.data = data
-        lines = {trace.line.key: trace.line for trace in self.all_lines}
-        parts = {key: self._samples_by_sender(line) for key, line in lines.items()}
+        if self._off_spans() != self.off:
+            return False
 
+        traced_keys = {trace.line.key for trace in self.all_lines}
+        for key in self._lines_by_key.keys() - traced_keys:
+            if len(part_of(samples_of(data.periods, key), *recent_s).values):
+                return False
+
+        parts = {key: self._samples_by_sender(self._lines_by_key[key]) for key in traced_keys}
         traces = {}
         for trace in self.all_lines:
             line = trace.line
             samples = parts[line.key].get(line.sender, trace.samples)
+            recent = part_of(samples, *recent_s)
             if line.key.kind == "counter":
-                samples = rates_of(data.periods, line.key, samples).shown
+                rates = rates_of(data.periods, line.key, samples)
+                samples = rates.shown
+                recent = part_of(rates.sent, *recent_s)
 
             current = value_at(samples, data.end_s)
-            if self._has_ended(line, current) != trace.has_ended:
-                return False
-            drawn = trace.visible.values
-            if current and not drawn.min(initial=math.inf) <= current[1] <= drawn.max(initial=-math.inf):
+            if self._has_ended(line, current) != trace.has_ended or _has_new_extreme(trace.visible, recent):
                 return False
             traces[line] = trace._replace(samples=samples, last=current or trace.last)
 
@@ -291,6 +306,10 @@ class GraphRow:
         self.lines = [traces[trace.line] for trace in self.lines]
         self.read(data.pointed_ns)
         return True
+
+    def _off_spans(self) -> list[Gap]:
+        topic = self.definition.topic
+        return [] if topic is None else visible_off_spans(self.data.periods, topic, self.data.scale)
 
     def _has_ended(self, line: GraphLine, current: Point | None) -> bool:
         return current is None or self.is_off or is_outdated(self.definition, line, self.data)

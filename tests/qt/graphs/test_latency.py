@@ -232,3 +232,16 @@ def test_long_range_keeps_values_current(panel: GraphsPanel, live: FakeCluster, 
 
     assert ["node2", f"{p99_ms} ms"] in [row[:2] for row in legend(panel)]
     assert (len(samples(panel)) > sample_count) is is_plotted
+
+
+def test_long_range_plots_spike_between_refreshes(panel: GraphsPanel, live: FakeCluster) -> None:
+    run(live, 70, p99_ms=4)
+    show(panel.view, live.monitor)
+    panel.range.follow(24 * 3_600)
+    drawn(panel)
+
+    run(live, 5, p99_ms=90)
+    run(live, 5, p99_ms=4)
+    panel.refresh()
+
+    assert ["node2", "4 ms", "4 ms", "90 ms"] in legend(panel)
