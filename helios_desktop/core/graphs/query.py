@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.history.series_store import (
     SeriesStore,
     decode_samples,
     new_samples,
+    with_leading_gap,
 )
 from helios_desktop.core.cluster.ingest.interval_means import mean_text
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
@@ -127,17 +128,8 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
 
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
     """Return the samples after the last checkpoint. A series that the last checkpoints lack begins after a gap."""
-    continued_series = SeriesStore()
-    new_series = SeriesStore()
-    for key, series in position.projection.series.items():
-        if key in position.stored:
-            continued_series.put(key, series)
-        else:
-            new_series.put(key, series)
-    return (
-        SampleRow(new_samples(continued_series, position.stored), is_after_hole=False),
-        SampleRow(new_samples(new_series, {}), is_after_hole=True),
-    )
+    samples = new_samples(position.projection.series, position.stored)
+    return (SampleRow(with_leading_gap(samples, continued=position.stored), is_after_hole=False),)
 
 
 def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[GraphPeriod]:

@@ -5,9 +5,11 @@ Without it, every reader of that run's end would replay the observations since t
 
 import logging
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.history.series_store import with_leading_gap
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError, opened
@@ -47,6 +49,8 @@ def _add_checkpoint(path: Path) -> None:
         position = position_at(reader, chunk.last_seq)
         checkpoint = checkpoint_of(position.projection, position.stored)
 
+    # A series that the restored checkpoints lack may still have much older samples in the journal.
+    checkpoint = replace(checkpoint, samples=with_leading_gap(checkpoint.samples, continued=position.stored))
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
         if writer.resume_run(run.started_ns, chunk.last_seq):

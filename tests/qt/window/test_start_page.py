@@ -212,3 +212,17 @@ async def test_reading_stops_when_a_cluster_is_shown(
     await until(lambda: reading)
     show(hidden_window.view, live.monitor)
     await until(lambda: not reading)
+
+
+async def test_last_state_is_read_after_cluster_has_opened(window: MainWindow, host: FakeHost) -> None:
+    path = host.journals / f"profile-{PROD.id}.journal"
+    path.parent.mkdir(parents=True)
+    fake = await journal(path)
+    await fake.monitor.close_recording()
+    save(window, host, PROD)
+    page = window.start_page
+
+    page.set_cluster_opening(is_opening=True)
+    page.set_cluster_opening(is_opening=False)
+
+    await until(lambda: " of history, " in page.saved_clusters[0].accessibleName())

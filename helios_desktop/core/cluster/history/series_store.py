@@ -2,7 +2,7 @@
 
 import math
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from typing import Final
 
 import msgspec
@@ -268,13 +268,19 @@ def decode_samples(samples: bytes, *, is_after_gap: bool = False, only_extremes:
         raise SamplesError(str(error)) from None
 
 
-def with_leading_gap(samples: bytes) -> bytes:
-    """Return the samples with a gap before the first one, so that no line connects it to earlier samples.
+def with_leading_gap(samples: bytes, continued: Container[SeriesKey] = ()) -> bytes:
+    """Add a gap before each series' first sample, so that no line connects it to earlier samples.
+
+    Args:
+        samples: Bytes from `new_samples`.
+        continued: The series that get no gap.
 
     Raises:
         SamplesError: The bytes are not a result of `new_samples`.
     """
-    return _encode(decode_samples(samples, is_after_gap=True))
+    tails = dict(decode_samples(samples, is_after_gap=True))
+    tails.update((key, tail) for key, tail in decode_samples(samples) if key in continued)
+    return _encode(list(tails.items()))
 
 
 def restore_series(samples: Iterable[bytes]) -> SeriesStore:
