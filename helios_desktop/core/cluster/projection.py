@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.foreign_checkpoint import with_repair
-from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
@@ -86,12 +86,11 @@ class ClusterProjection:
         return RecordedObservation(observation, events, event_numbers)
 
 
-def blank_projection(now_ns: EpochNs, first_event: int = 0, max_events: int = DEFAULT_CAPACITY) -> ClusterProjection:
+def blank_projection(now_ns: EpochNs, first_event: int = 0) -> ClusterProjection:
     """Return the projection of a cluster about which nothing is known yet.
 
     Args:
         now_ns: The time of the initial state.
         first_event: The number that the first event gets.
-        max_events: The capacity of the event log.
     """
-    return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(max_events, first_event), SeriesStore())
+    return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(start=first_event), SeriesStore())

@@ -24,7 +24,7 @@ from typing import Final
 from helios_desktop.core.cluster.continuation import first_tick
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series_store import SeriesStore
-from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
+from helios_desktop.core.cluster.projection import ClusterProjection, Listener
 from helios_desktop.core.cluster.state import ClusterState, LastSeen, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, EarlierObservations
 from helios_desktop.core.journal.appender import JournalAppender
@@ -75,8 +75,9 @@ HISTORY_NS: Final = 86_400 * NS
 """What a gateway has recorded is fetched this far back."""
 RECENT_NS: Final = 900 * NS
 """The graphs go this far back for a gateway's new client; older values are in the history."""
-_JOURNALED_EVENTS: Final = DEFAULT_CAPACITY // 4
-"""Event log capacity if older events can be read from the journal. The memory budget scales with it."""
+_JOURNALED_BYTES: Final = 4 * 1024 * 1024
+"""Memory budget of the event log if older events can be read from the journal."""
+_RECENT_BYTES: Final = 2 * 1024 * 1024
 _RECENT_EVENTS: Final = 2_000
 """`keeps_recent_only` keeps this many events, so that a later message can still complete an earlier event."""
 
@@ -88,6 +89,15 @@ Raises `CallError`, `RecordingError`, and `sqlite3.Error` or OSError.
 """
 
 _log = logging.getLogger(__name__)
+
+
+def _make_event_log(config: ClusterConfig, appender: JournalAppender | None) -> EventLog:
+    first_event = 0 if appender is None else appender.first_event
+    if config.keeps_recent_only:
+        return EventLog(_RECENT_EVENTS, first_event, _RECENT_BYTES)
+    if appender is not None and appender.status.is_recording:
+        return EventLog(DEFAULT_CAPACITY, first_event, _JOURNALED_BYTES)
+    return EventLog(DEFAULT_CAPACITY, first_event)
 
 
 class Monitor:
@@ -136,15 +146,13 @@ class Monitor:
         self.clock = Clock(now_ns, wall_ns or now_ns)
         self.feed: Feed = DirectFeed(self)
 
-        max_events = _RECENT_EVENTS if config.keeps_recent_only else DEFAULT_CAPACITY
-        self._journal: ProjectionWriter | None = None
-        if appender is None:
-            started_ns = now_ns() if config.past is None else config.past.since_ns
-            self._projection = blank_projection(started_ns, max_events=max_events)
+        if appender is not None:
+            started_ns = appender.started_ns
         else:
-            max_events = min(max_events, _JOURNALED_EVENTS)
-            self._projection = blank_projection(appender.started_ns, appender.first_event, max_events)
-            self._journal = ProjectionWriter(appender, self._projection)
+            started_ns = now_ns() if config.past is None else config.past.since_ns
+        log = _make_event_log(config, appender)
+        self._projection = ClusterProjection(ClusterState(now_ns=started_ns), log, SeriesStore())
+        self._journal = None if appender is None else ProjectionWriter(appender, self._projection)
 
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS)
@@ -552,7 +560,7 @@ class Monitor:
         first_event = self.log.end
         if history_since_ns is not None:
             first_event = max(first_event, state.now_ns // 1_000)  # leaves room for events that are fetched later
-        log = EventLog(self.log.capacity, start=first_event)
+        log = EventLog(self.log.capacity, first_event, self.log.max_bytes)
         self._projection = ClusterProjection(state, log, series)
 
         if self._journal is not None:

@@ -29,10 +29,9 @@ KEPT_SAMPLES: Final = 600
 async def measure(window: MainWindow, host: WindowHost, hours: float, count: int) -> list[tuple[float, float]]:
     """Return `count` samples of the demo's time in hours, and the memory of this process in MiB."""
     # What memory keeps of the latest events and samples is full within the first hour, and not only after days.
-    vars(monitor).update(DEFAULT_CAPACITY=KEPT_EVENTS)
+    vars(monitor).update(DEFAULT_CAPACITY=KEPT_EVENTS, _JOURNALED_BYTES=KEPT_BYTES)
     KeptEvents.__init__.__defaults__ = (KEPT_BYTES,)  # those of the timeline
-    # A series begins with its full size, because those with few samples would grow for days.
-    vars(series).update(CAPACITY=KEPT_SAMPLES, _FIRST_CAPACITY=KEPT_SAMPLES)
+    vars(series).update(CAPACITY=KEPT_SAMPLES)
     await host.start_demo()
     assert window.view.source is not None
     assert window.view.source.log.capacity == KEPT_EVENTS
