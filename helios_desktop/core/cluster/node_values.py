@@ -13,6 +13,8 @@ from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, 
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.sources.readers import READERS
+from helios_protocol.messages import Status
 from helios_protocol.timestamps import NS, EpochNs, format_timestamp
 from helios_protocol.topics import Topic
 
@@ -41,6 +43,18 @@ class NodeContext:
         self.observer = observers_by_node(state.observers.values()).get(node_id) or ObserverState(node_id)
         self.report = self.observer.report
         self.status = None if self.report.status is None else self.report.status.value
+
+    @property
+    def status_message(self) -> Status:
+        """The node's last Helios status message, or an empty `Status` if there is none.
+
+        Read display-only fields from here: the health cache ignores them. Strings are untrusted input, so format them
+        with `safe_name`.
+        """
+        # The reader's memory outlives a discarded report, as when the address now leads to another cluster.
+        if self.status is None or self.observer.memory is None:
+            return Status()
+        return READERS[self.observer.source].status_message(self.observer.memory) or Status()
 
     @property
     def is_stale(self) -> bool:

@@ -170,6 +170,9 @@ class Alarm(Struct, frozen=True, gc=False):
 class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
     """A member's position in Raft. None means unknown.
 
+    These fields are inputs to the health evaluation, so a new field invalidates the health cache whenever it changes.
+    Do not add display-only fields here: read them from `NodeContext.status_message`.
+
     Attributes:
         after_ns: The time of the request. The status was true at some time between `after_ns` and `at_ns`.
         at_ns: The time of the response.

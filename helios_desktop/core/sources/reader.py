@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Capabilities, MemberReport
-from helios_protocol.messages import DecodedFrame
+from helios_protocol.messages import DecodedFrame, Status
 from helios_protocol.timestamps import DurationNs, OffsetNs
 from helios_protocol.topics import Topic
 
@@ -71,8 +71,10 @@ class Reader(Generic[M]):
         capabilities: The capabilities that are assumed for a server until a reading has others.
         read: Takes the memory, the report, any observation of that observer except a tick, and the memories of the
             other observers of this source. No input raises an exception.
+        status_message: Takes the memory, and returns the last accepted Helios status message, if any.
     """
 
     memory: type[M]
     capabilities: Capabilities
     read: Callable[[M, MemberReport, Observation, Sequence[M]], Reading[M]]
+    status_message: Callable[[M], Status | None] = lambda _memory: None

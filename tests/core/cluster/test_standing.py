@@ -12,6 +12,7 @@ from msgspec.structs import asdict, replace
 
 from helios_desktop.core.cluster import standing
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.node_values import NodeContext
 from helios_desktop.core.cluster.state import ClusterState, Outdated
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.observation import (
@@ -22,6 +23,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_protocol.messages import StatusClusterHealth
 from helios_protocol.timestamps import NS
 from tests.replays.simulation.sequence import SequenceRun, random_setup
 from tests.support.examples import IS_FUZZING
@@ -144,6 +146,23 @@ def test_clock_that_is_set_back_is_news() -> None:
         replace(seen, received_ns=seen.received_ns - 100 * NS) if seen.received_ns >= START_NS + 60 * NS else seen
         for seen in plain_cluster(1, 1, 1, 0, 0)
     )
+
+
+@pytest.mark.parametrize("writes", [0, 50])
+def test_display_only_field_keeps_cache(writes: int) -> None:
+    driver = FoldDriver(GATEWAY)
+    is_cached = []
+    for period in range(14):
+        indices = dict.fromkeys(("commit_index", "last_applied"), 100 + writes * period)
+        before = driver.state
+        driver.frame(GATEWAY, "status", EXAMPLES["status"] | indices | {"cluster_health": {"total_peers": period}})
+        after = standing.after_message(before, before.observers[GATEWAY], driver.observer(GATEWAY))
+        is_cached.append(after.outdated is Outdated.FIGURES)
+        driver.wait(5)
+
+    assert all(is_cached[-4:])
+    context = NodeContext("node1", driver.state, driver.state.health, driver.now_ns)
+    assert context.status_message.cluster_health == StatusClusterHealth(total_peers=13)
 
 
 def test_routine_message_outdates_only_the_figures() -> None:

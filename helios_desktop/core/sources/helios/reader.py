@@ -589,4 +589,4 @@ def _with_start(
     return replace(report, started_ns=Sourced(started_ns, observation), restart=last_restart)
 
 
-READER: Final = Reader(Memory, Capabilities(), read)
+READER: Final = Reader(Memory, Capabilities(), read, status_message=lambda memory: memory.status)
