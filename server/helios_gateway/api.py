@@ -17,11 +17,11 @@ from helios_gateway.admission.limits import guest_limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.node.messages import Converter
 from helios_gateway.node.served_node import ServedNode
+from helios_protocol.message_types import PUBLISHABLE_TYPES
 
 __all__ = ["NodeGateway"]
 
 _Data = Mapping[str, Any]
-_PUBLISHED: Final = ("state_change", "peer_change", "snapshot", "custom_metrics", "error")
 _MAX_WAITING: Final = 10_000
 """At most this many published messages wait for the gateway's thread."""
 _EXIT_S: Final = 2.0
@@ -132,14 +132,14 @@ class NodeGateway:
         Metrics are also kept for later clients, even before the `with` block.
 
         Args:
-            message_type: "state_change", "peer_change", "snapshot", "custom_metrics" or "error".
+            message_type: A publishable type, such as "state_change". docs/how-to/own-node.md lists them.
             data: The message's `data`, with the keys of the guide. None deletes a metric, as NaN does a gauge.
 
         Raises:
             ValueError: The type or a key is wrong. Nothing is sent.
         """
-        if message_type not in _PUBLISHED:
-            raise ValueError(f"cannot publish {message_type!r}: the types are {', '.join(_PUBLISHED)}")
+        if message_type not in PUBLISHABLE_TYPES:
+            raise ValueError(f"cannot publish {message_type!r}: the types are {', '.join(PUBLISHABLE_TYPES)}")
         body = self._converter.body(message_type, data)
         running = self._running
         if running is not None and os.getpid() != self._pid:

@@ -1,11 +1,14 @@
 """Every type of message that a gateway sends.
 
-Decoding, subscriptions and their switches, polling and the gateway's AsyncAPI document follow from a `MessageType`.
+Decoding, subscriptions, polling, `NodeGateway.publish` and the AsyncAPI document all derive from this list.
+To add a type or a status field, follow the recipes in docs/contributing/architecture.md.
 """
 
-from typing import Final
+from functools import cache
+from typing import Any, Final
 
 from msgspec import Struct
+from msgspec.structs import fields
 
 from helios_protocol.messages import (
     Body,
@@ -37,6 +40,20 @@ class Subscription(Struct, frozen=True):
     contents: str
 
 
+class DataKeys(Struct, frozen=True):
+    """The keys that `NodeGateway` accepts in a message's `data`.
+
+    Attributes:
+        required: Keys that must be present.
+        nullable: Required keys whose value may be None.
+        optional: Keys that may be missing or None.
+    """
+
+    required: tuple[str, ...]
+    nullable: tuple[str, ...] = ()
+    optional: tuple[str, ...] = ()
+
+
 class MessageType(Struct, frozen=True):
     """One type of message that a gateway sends. Each message is also an event.
 
@@ -47,6 +64,10 @@ class MessageType(Struct, frozen=True):
         is_periodic: The message arrives regularly, even without a change. The journal stores no event for it.
         is_change: The message reports a change, and would report the change twice if it arrived twice.
         polled: What to request over REST from a gateway that does not push the topic.
+        is_publishable: Whether `NodeGateway.publish` accepts the type. False if the gateway decides when to send it.
+        keys: The keys that a node supplies, if they differ from the fields of `body`. See `keys_of`.
+        schema: Additional JSON Schema constraints on `data` for the AsyncAPI document. Needed only if `body` is more
+            lenient than our gateway's output, because it also decodes other dialects.
     """
 
     names: dict[str, str]
@@ -55,6 +76,16 @@ class MessageType(Struct, frozen=True):
     is_periodic: bool = False
     is_change: bool = False
     polled: tuple[type[Body], ...] = ()
+    is_publishable: bool = True
+    keys: DataKeys | None = None
+    schema: dict[str, Any] | None = None
+
+
+_STATUS_KEYS: Final = DataKeys(
+    required=("node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"),
+    nullable=("last_applied",),
+)
+_PEER_CHANGE_KEYS: Final = DataKeys(required=("event_type", "peer_id", "peer_address"), nullable=("peer_address",))
 
 
 _MESSAGES: Final = (
@@ -66,18 +97,39 @@ _MESSAGES: Final = (
         Status,
         Subscription(Topic.STATUS, "Status", "Health, roles, terms, lag and commits"),
         is_periodic=True,
+        is_publishable=False,
+        keys=_STATUS_KEYS,
+        schema={
+            "required": list(_STATUS_KEYS.required),
+            "properties": {
+                "leader": {"type": "string", "description": 'Id of the leader, "" if unknown.'},
+                "peers": {"type": "array", "items": {"type": "string"}},
+            },
+        },
     ),
     MessageType(
         {"state_change": 'The documented "State Change".'},
         StateChange,
         Subscription(Topic.STATE_CHANGES, "State changes", "Elections and role changes"),
         is_change=True,
+        schema={
+            "properties": {
+                "node_id": {
+                    "type": "string",
+                    "description": (
+                        "Only for clients that follow the leader: the node that became leader, or no longer is."
+                    ),
+                }
+            }
+        },
     ),
     MessageType(
         {"peer_change": 'The documented "Peer Change".'},
         PeerChange,
         Subscription(Topic.PEER_CHANGES, "Peer changes", "Nodes added or removed"),
         is_change=True,
+        keys=_PEER_CHANGE_KEYS,
+        schema={"required": list(_PEER_CHANGE_KEYS.required)},
     ),
     MessageType(
         {"latency": 'The documented "Latency Update".'},
@@ -85,6 +137,9 @@ _MESSAGES: Final = (
         Subscription(Topic.LATENCY, "Latency", "Latency graphs and slow followers"),
         is_periodic=True,
         polled=(Latency,),
+        is_publishable=False,
+        keys=DataKeys(required=("aggregated",), optional=("peers",)),
+        schema={"anyOf": [{"required": ["aggregated"]}, {"required": ["peers"]}]},
     ),
     MessageType(
         {"uptime": 'The documented "Uptime Update".'},
@@ -92,6 +147,11 @@ _MESSAGES: Final = (
         Subscription(Topic.UPTIME, "Uptime", "Time since each node started"),
         is_periodic=True,
         polled=(Uptime, UptimeHistory),
+        is_publishable=False,
+        keys=DataKeys(
+            required=("current_uptime", "total_sessions", "total_uptime"), nullable=("total_sessions", "total_uptime")
+        ),
+        schema={"required": ["current_uptime"]},
     ),
     MessageType(
         {"snapshot": 'The documented "Snapshot Update".'},
@@ -99,6 +159,8 @@ _MESSAGES: Final = (
         Subscription(Topic.SNAPSHOT, "Snapshots", "Index, size and duration"),
         is_change=True,
         polled=(Snapshot,),
+        keys=DataKeys(required=("index", "term", "size_bytes", "duration_ms"), nullable=("size_bytes", "duration_ms")),
+        schema={"required": ["index"], "properties": {"index": {"type": "integer"}}},
     ),
     MessageType(
         {"custom_metrics": 'The documented "Custom Metrics Update", whose data is a flat map of metrics.'},
@@ -111,11 +173,14 @@ _MESSAGES: Final = (
     MessageType(
         {"error": 'The documented "Error".'},
         ServerError,
+        keys=DataKeys(required=("error",)),
+        schema={"required": ["error"]},
     ),
     MessageType(
         {"pong": "The response to a JSON ping."},
         Pong,
         is_periodic=True,
+        is_publishable=False,
     ),
 )
 """The message types are in the order of the documented API, which is also that of the switches."""
@@ -124,8 +189,35 @@ SUBSCRIPTIONS: Final = {
     message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription
 }
 PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
+PUBLISHABLE_TYPES: Final = tuple(name for name, message in MESSAGE_TYPES.items() if message.is_publishable)
 PUSHED: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
 """These bodies report a change."""
+
+
+def type_of(body_class: type[Body]) -> str:
+    """Return the message type under which a body is sent, such as "state_change".
+
+    Raises:
+        TypeError: Neither the class nor one of its bases has a `MessageType`.
+    """
+    for name, message in MESSAGE_TYPES.items():
+        if issubclass(body_class, message.body):
+            return name
+    raise TypeError(f"cannot send {body_class.__name__}: it has no MessageType. Add one to {__name__}")
+
+
+@cache
+def keys_of(message_type: str) -> DataKeys:
+    """Return the type's declared keys, or else its body's fields. A field with a default is optional."""
+    message = MESSAGE_TYPES[message_type]
+    if message.keys is not None:
+        return message.keys
+
+    body_fields = fields(message.body)
+    return DataKeys(
+        required=tuple(field.encode_name for field in body_fields if field.required),
+        optional=tuple(field.encode_name for field in body_fields if not field.required),
+    )
 
 
 def topic_of(message_type: str) -> Topic | None:

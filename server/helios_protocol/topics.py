@@ -1,4 +1,4 @@
-"""The names of the topics. Everything else about a topic is declared with its message type, in `event_types.py`."""
+"""Topic names. Everything else about a topic is declared with its message type, in `message_types.py`."""
 
 from enum import StrEnum
 from typing import Final

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_protocol.message_types import topic_of, types_of
+from helios_protocol.message_types import MESSAGE_TYPES, topic_of, types_of
 from helios_protocol.subscription import (
     PING_FRAME,
     Ignored,
@@ -18,7 +18,6 @@ from helios_protocol.subscription import (
     subscribe_frame,
 )
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.guide_messages import UNSUBSCRIBE_FRAME
 
 
@@ -67,7 +66,7 @@ def test_unknown_requests_are_ignored() -> None:
 
 
 def test_each_topic_has_message_types_except_pong_and_error() -> None:
-    governed = {topic_of(kind) for kind in SERVER_MESSAGE_TYPES}
+    governed = {topic_of(kind) for kind in MESSAGE_TYPES}
     assert governed == ALL_TOPICS | {None}
     assert topic_of("pong") is None
     assert topic_of("error") is None

@@ -14,7 +14,7 @@ from typing import Any, Final, SupportsFloat
 
 import msgspec
 
-from helios_protocol.message_types import MESSAGE_TYPES
+from helios_protocol.message_types import MESSAGE_TYPES, keys_of
 from helios_protocol.messages import (
     MAX_INT64,
     MAX_ITEMS,
@@ -29,19 +29,9 @@ from helios_protocol.messages import (
     labelled_name,
 )
 
-_KEYS: Final = {
-    "status": ("node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"),
-    "latency": ("aggregated",),
-    "uptime": ("current_uptime", "total_sessions", "total_uptime"),
-    "state_change": ("old_state", "new_state", "term"),
-    "peer_change": ("event_type", "peer_id", "peer_address"),
-    "snapshot": ("index", "term", "size_bytes", "duration_ms"),
-    "error": ("error",),
-}
 _STATS_KEYS: Final = ("count", "avg_value_ms", "min_value_ms", "max_value_ms")
 _PERCENTILE_KEYS: Final = ("p50_value_ms", "p90_value_ms", "p99_value_ms")
 _OPTIONAL_METRIC_KEYS: Final = ("help", "labels", "value", "count", "sum", "observations", "buckets")
-_NULLABLE: Final = {"last_applied", "total_sessions", "total_uptime", "peer_address", "size_bytes", "duration_ms"}
 _STATE: Final = "Leader|Follower|Candidate|Learner", "Leader, Follower, Candidate or Learner"
 _PATTERNS: Final = {
     **dict.fromkeys(("state", "old_state", "new_state"), _STATE),
@@ -88,7 +78,8 @@ class Converter:
             return None
 
     def _latency(self, what: str, data: object) -> Latency | None:
-        fields = _fields(data, what, _KEYS[what], optional=("peers",))
+        keys = keys_of(what)
+        fields = _fields(data, what, keys.required, keys.optional)
         aggregated = self._convert_each(_stats, what, fields["aggregated"])
         # Without a time of the last contact, clients keep detecting a dead node by its gateway's silence.
         peers = {
@@ -134,12 +125,15 @@ class Converter:
 
 
 def _flat_body(message_type: str, data: object) -> Body:
-    fields = _fields(data, message_type, _KEYS[message_type])
+    keys = keys_of(message_type)
+    fields = _fields(data, message_type, keys.required, keys.optional)
+    fields = {key: value for key, value in fields.items() if value is not None or key in keys.required}
+
     if message_type == "status":
         fields["leader"] = "" if fields["leader"] is None else fields["leader"]
     # Many implementations of Raft number their nodes.
     fields |= {key: _as_names(fields[key]) for key in ("node_id", "leader", "peer_id", "peers") if key in fields}
-    _check_values(fields)
+    _check_values(fields, keys.nullable)
     return msgspec.convert(fields, MESSAGE_TYPES[message_type].body, strict=False)
 
 
@@ -220,10 +214,10 @@ def _text(value: object) -> str:
     return text if len(text) <= MAX_TEXT else f"{text[: MAX_TEXT - 1]}…"
 
 
-def _check_values(fields: Mapping[str, object]) -> None:
+def _check_values(fields: Mapping[str, object], nullable: Collection[str]) -> None:
     """Refuse what our own reader would accept from a server, but the guide's clients might not."""
     for key, value in fields.items():
-        if value is None and key not in _NULLABLE:
+        if value is None and key not in nullable:
             raise ValueError(f"`{key}` cannot be None, NaN or infinite")
         if value is not None and key in _PATTERNS and not re.fullmatch(_PATTERNS[key][0], str(value), re.DOTALL):
             raise ValueError(f"`{key}` must be {_PATTERNS[key][1]}, not {value!r}")

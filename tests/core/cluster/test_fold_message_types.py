@@ -7,6 +7,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster import state
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.model import report
+from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.sources.helios.codec import REST_BODIES
 from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.message_types import MESSAGE_TYPES, types_of
@@ -16,6 +17,10 @@ from helios_protocol.topics import Topic
 
 def test_each_message_body_can_be_decoded() -> None:
     assert set(REST_BODIES.values()) == set(Body.__subclasses__()) - {Unknown, Malformed}
+
+
+def test_each_message_type_has_event_type() -> None:
+    assert MESSAGE_TYPES.keys() <= EVENT_TYPES.keys()
 
 
 def test_each_topic_belongs_to_one_message_type() -> None:
