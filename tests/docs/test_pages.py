@@ -76,7 +76,8 @@ def test_paths_and_names_in_the_pages_for_contributors_exist(name: str) -> None:
     paths = [path for top in tops for path in (DOCS.parent / top).rglob("*")]
     known_paths = "".join(f"{path.as_posix()}/\n" for path in paths)
     words = {word for path in paths if path.suffix == ".py" for word in re.findall(r"\w+", path.read_text("utf-8"))}
-    quoted = re.findall(r"`([^`]+)`", (DOCS / f"contributing/{name}.md").read_text("utf-8"))
+    prose = re.sub(r"```.*?```", "", (DOCS / f"contributing/{name}.md").read_text("utf-8"), flags=re.DOTALL)
+    quoted = re.findall(r"`([^`]+)`", prose)
     cited_paths = [text for text in quoted if re.fullmatch(r"\w[\w/]*(/\w*|\.py)", text)]
     assert cited_paths
     assert [text for text in cited_paths if f"/{text.rstrip('/')}/" not in known_paths] == []

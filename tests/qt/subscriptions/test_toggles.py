@@ -40,7 +40,7 @@ def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot,
     popover = header.subscriptions.popover
     click(popover.switches[Topic.UPTIME])
     assert live.monitor.topics == ALL_TOPICS - {Topic.UPTIME}
-    assert header.subscriptions.accessibleName() == "Subscriptions, 6 of 7"
+    assert header.subscriptions.accessibleName() == f"Subscriptions, {len(Topic) - 1} of {len(Topic)}"
     live.sent_subscribe("node1", live.monitor.topics)
     click(popover.none)
     assert not any(switch.isChecked() for switch in popover.switches.values())
@@ -99,7 +99,7 @@ def test_command_toggles_a_topic_and_a_narrow_button_counts_only_if_one_is_off(q
     status = header.subscriptions.create_actions()[1]
     assert refusals(header) == ["", ""]
     assert status.is_on is not None
-    for is_on, text in ((False, "6 of 7"), (True, "")):
+    for is_on, text in ((False, f"{len(Topic) - 1} of {len(Topic)}"), (True, "")):
         status.run()
         assert (Topic.STATUS in live.monitor.topics) == is_on
         assert status.is_on() == is_on

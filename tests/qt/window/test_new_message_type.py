@@ -1,4 +1,4 @@
-"""The recipe for a message type (docs/contributing/architecture.md), carried out on a copy of the program."""
+"""End-to-end tests of the recipes in docs/contributing/architecture.md, on a copy of the protocol package."""
 
 import os
 import shutil
@@ -11,28 +11,58 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import store
 from tests.support.fakes import FakeCluster
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 BODY = """
-class Compaction(Body, frozen=True):
+class Sample(Body, frozen=True, omit_defaults=True):
     entries: BoundedInt
+    reason: Text | None = None
 
     def record(self):
-        return {"entries": self.entries}
+        return {"entries": self.entries, "reason": self.reason}
 """
 DECLARATION = """
-from helios_protocol.messages import Compaction
+from helios_protocol.messages import Sample
 _MESSAGES = (
-    MessageType(
-        {"compaction": "The log was truncated."},
-        Compaction,
-        Subscription(Topic.COMPACTIONS, "Compactions", "Removed entries"),
-    ),
+    MessageType({"sample": "A sample."}, Sample, Subscription(Topic.SAMPLES, "Samples", "Entries"), is_change=True),
 """
-USE = """
-import sys
+STATUS_KEYS = """
+from msgspec.structs import replace
+_STATUS_KEYS = replace(_STATUS_KEYS, optional=("sample_count",))
+"""
+PRELUDE = """
+import asyncio
 from pathlib import Path
+from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_gateway.api import NodeGateway
+from tests.support.guide_server import EXAMPLES
+from tests.support.monitors import MonitorLog, monitoring
+import helios_gateway.node.calls
+
+helios_gateway.node.calls.TIME_LIMIT_S = 600  # tolerate a busy machine
+old_state = restore(Path("checkpoint").read_bytes())
+
+def node_gateway(**fields):
+    return NodeGateway(lambda: EXAMPLES["status"] | fields, admins={"ada": "a password"}, port=0)
+
+async def watch(gateway, **messages):
+    config = ClusterConfig("Node", (parse_address(gateway.url),), Credentials("ada", "a password"))
+    async with monitoring(config) as monitor:
+        log = MonitorLog(monitor)
+        await log.until(lambda: log.count("status") and monitor.state.nodes)
+        for message_type, data in messages.items():
+            gateway.publish(message_type, data)
+            await log.until(lambda: log.count(message_type))
+        return log, monitor.state
+"""
+CHECK_MESSAGE_TYPE = """
+import pytest
 from PySide6.QtWidgets import QApplication
-from helios_desktop.core.cluster.checkpoint import restore
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.model.event import restore_fact, store_fact
 from helios_desktop.core.model.observation import tick
@@ -45,30 +75,67 @@ from tests.support.timelines import rows_of
 from tests.support.fakes import FakeCluster, view_of
 from tests.support.qt.user import click
 
-app, fake = QApplication([]), FakeCluster()
-fake.go_live()
-fake.frame("node1", "compaction", {"entries": 12})
-monitor, timeline = fake.monitor, Timeline(None)
-timeline.update(LiveFeed().take(monitor.log, monitor.state, fake.now_ns))
-(row,) = [row for row in rows_of(timeline) if row.type == "compaction"]
-assert "entries 12" in row.text, row
-body = monitor.log[row.event].body
-assert restore_fact(store_fact(body)) == body
-assert "compaction" in asyncapi_document("1")["components"]["messages"]
+with node_gateway() as gateway:
+    with pytest.raises(ValueError, match="`entries` is missing. The keys are entries, reason"):
+        gateway.publish("sample", {})
+    log, state = asyncio.run(watch(gateway, sample={"entries": 12, "reason": None}))
 
-assert Topic.COMPACTIONS in decode_request(subscribe_frame(monitor.topics)).topics
+timeline = Timeline(None)
+timeline.update(LiveFeed().take(log.monitor.log, state, state.now_ns))
+(row,) = [row for row in rows_of(timeline) if row.type == "sample"]
+assert "entries 12" in row.text, row
+event = log.monitor.log[row.event]
+assert event_record(event)["data"] == {"entries": 12, "reason": None}
+assert restore_fact(store_fact(event.body)) == event.body
+
+components = asyncapi_document("1")["components"]
+assert "sample" in components["messages"]
+assert components["schemas"]["Sample"]["required"] == ["entries"]
+
+app = QApplication([])
+fake = FakeCluster()
+fake.go_live()
+fake.frame("node1", "sample", {"entries": 12})
+assert Topic.SAMPLES in decode_request(subscribe_frame(fake.monitor.topics)).topics
 button = SubscriptionsButton(view_of(fake))
 button.open()
-switch = button.popover.switches[Topic.COMPACTIONS]
-assert (switch.accessibleName(), switch.isChecked()) == ("Compactions", True)
+switch = button.popover.switches[Topic.SAMPLES]
+assert (switch.accessibleName(), switch.isChecked()) == ("Samples", True)
 assert switch.traffic.startswith("last "), switch.traffic
 click(switch)
-assert '"compactions":false' in subscribe_frame(monitor.topics)
+assert '"samples":false' in subscribe_frame(fake.monitor.topics)
 
-earlier = restore(Path(sys.argv[1]).read_bytes())
-later, _events = fold(earlier, tick(earlier.now_ns + 10**9))
-assert later.observers["node1"].traffic.topics[Topic.COMPACTIONS].count == 0
+later, _events = fold(old_state, tick(old_state.now_ns + 10**9))
+assert later.observers["node1"].traffic.topics[Topic.SAMPLES].count == 0
 """
+CHECK_STATUS_FIELD = """
+from helios_desktop.core.cluster.node_values import NodeValue
+from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle
+from helios_desktop.qt.status import card_text
+
+card_text.NODE_VALUES += (NodeValue("Samples", lambda context: context.status_message.sample_count, priority=8),)
+
+def card_values(state):
+    card = card_text.cards_of(state, state.health, state.now_ns, TimeStyle.UTC)[0]
+    return {value.label: value.text for value in card.values}
+
+with node_gateway(sample_count=12) as gateway:
+    log, state = asyncio.run(watch(gateway))
+
+assert card_values(state)["Samples"] == "12"
+assert card_values(restore(store(state)))["Samples"] == "12"
+assert card_values(old_state)["Samples"] == UNKNOWN
+
+event = next(event for event in log.events if event.type == "status")
+assert event_record(event)["extra"]["sample_count"] == 12
+"""
+
+
+@pytest.fixture(name="protocol")
+def protocol_copy(tmp_path: Path, live: FakeCluster) -> Path:
+    """Copy the protocol package, and save a checkpoint that predates the test's changes."""
+    (tmp_path / "checkpoint").write_bytes(store(live.monitor.state))
+    return shutil.copytree(ROOT / "server/helios_protocol", tmp_path / "helios_protocol")
 
 
 def edit(path: Path, old: str, new: str) -> None:
@@ -77,13 +144,22 @@ def edit(path: Path, old: str, new: str) -> None:
     path.write_text(text.replace(old, new), "utf-8")
 
 
-@pytest.mark.slow
-def test_declared_type_is_decoded_listed_subscribed_and_switched_off(tmp_path: Path, live: FakeCluster) -> None:
-    protocol = shutil.copytree(ROOT / "server/helios_protocol", tmp_path / "helios_protocol")
-    edit(protocol / "messages.py", "\nclass DecodedFrame(", f"{BODY}\nclass DecodedFrame(")
-    edit(protocol / "topics.py", "\n\nALL_TOPICS", '\n    COMPACTIONS = "compactions"\n\nALL_TOPICS')
-    edit(protocol / "message_types.py", "\n_MESSAGES: Final = (\n", DECLARATION)
-    (tmp_path / "checkpoint").write_bytes(store(live.monitor.state))
+def run_script(protocol: Path, script: str) -> None:
     environment = os.environ | {"PYTHONPATH": str(ROOT), "QT_QPA_PLATFORM": "offscreen"}
     # With -c, the working directory comes first in the path, and so the copy is imported.
-    subprocess.run([sys.executable, "-c", USE, "checkpoint"], cwd=tmp_path, env=environment, check=True)
+    subprocess.run([sys.executable, "-c", PRELUDE + script], cwd=protocol.parent, env=environment, check=True)
+
+
+def test_new_message_type(protocol: Path) -> None:
+    edit(protocol / "messages.py", "\nclass DecodedFrame(", f"{BODY}\nclass DecodedFrame(")
+    edit(protocol / "topics.py", "\n\nALL_TOPICS", '\n    SAMPLES = "samples"\n\nALL_TOPICS')
+    edit(protocol / "message_types.py", "\n_MESSAGES: Final = (\n", DECLARATION)
+
+    run_script(protocol, CHECK_MESSAGE_TYPE)
+
+
+def test_new_status_field(protocol: Path) -> None:
+    edit(protocol / "messages.py", "def flattened(", "sample_count: BoundedInt | None = None\n    def flattened(")
+    edit(protocol / "message_types.py", "\n_MESSAGES: Final", f"{STATUS_KEYS}\n_MESSAGES: Final")
+
+    run_script(protocol, CHECK_STATUS_FIELD)
