@@ -68,7 +68,7 @@ def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
         CheckpointError: The checkpoint cannot be read.
     """
     try:
-        state = restore(stored)
+        state = restore(stored, fold_version)
     except CheckpointError:
         if fold_version == FOLD_VERSION:
             raise

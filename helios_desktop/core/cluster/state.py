@@ -260,7 +260,7 @@ class LatencyLevel(Struct, frozen=True, gc=False):
         last_ns: When the last value arrived; 0 before the first.
         has_totals: True if the server reports averages since its start. The values are then the computed
             means between two messages (`IntervalMean`). Otherwise, they are as reported.
-        intervals_ns: The time before each of `usual_ms`. Earlier versions did not store it.
+        intervals_ns: The time before each of `usual_ms`.
     """
 
     usual_ms: tuple[float, ...] = ()

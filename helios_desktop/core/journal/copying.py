@@ -17,6 +17,7 @@ from helios_desktop.core.journal.events import insert_events
 from helios_desktop.core.journal.notes import COLUMNS, Note, put
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.writer import NOT_FETCHED, PUT_CHECKPOINT, PUT_GAP, RecordingGap
+from helios_desktop.core.migrations.samples import upgrade_samples
 from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event_filter import Within
 from helios_protocol.timestamps import EpochNs
@@ -227,7 +228,7 @@ def insert_part(
             "SELECT id, first_seq, first_event FROM run WHERE started_ns >= ? ORDER BY started_ns, first_seq LIMIT 1",
             (until_ns - 1,),
         ).fetchone()
-        checkpoint_row = execute("SELECT samples FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
+        checkpoint_row = execute("SELECT samples, fold FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
         if checkpoint_row is None:
             join = None  # the run after the gap begins there
 
@@ -254,7 +255,8 @@ def insert_part(
         if join is None:
             run = _begin_run(connection, part)
         else:
-            states, samples = join(inflate(checkpoint_row[0]))
+            stored_samples, fold = checkpoint_row
+            states, samples = join(upgrade_samples(inflate(stored_samples), fold))
             part = dataclasses.replace(part, states=states)
             execute("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compress(samples), next_seq - 1))
             execute(

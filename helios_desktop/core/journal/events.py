@@ -10,6 +10,7 @@ from msgspec.structs import astuple, replace
 
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
+from helios_desktop.core.migrations.incidents import upgrade_fact
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
 from helios_desktop.core.model.observation import Int64, Kind, Observation
 from helios_desktop.core.sources.registry import read_frame
@@ -82,7 +83,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
         try:
             details = _decode(self.details)
-            body = None if details.fact is None else restore_fact(details.fact)
+            body = None if details.fact is None else restore_fact(upgrade_fact(details.fact))
         except (msgspec.MsgspecError, RecursionError):
             return None
 

@@ -13,7 +13,6 @@ from msgspec import Struct
 from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, plain_numbers, two_digits
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.legacy_incident import upgraded_incident, upgraded_outages
 from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import members_text, plural
@@ -486,10 +485,7 @@ def restore_fact(stored: StoredFact) -> Fact:
     known: Any = _FACT_TYPES.get(stored.type)
     if known is None:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")
-    body = bytes(stored.body)
-    if known is Incident:
-        body = upgraded_outages(_encode(upgraded_incident(msgspec.json.decode(body))))
-    fact: Fact = msgspec.json.decode(body, type=known)
+    fact: Fact = msgspec.json.decode(stored.body, type=known)
     return fact
 
 

@@ -17,6 +17,7 @@ from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, rest
 from helios_desktop.core.cluster.history.series_store import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.migrations.samples import upgrade_samples
 from helios_desktop.core.model.observation import (
     RECEIVING,
     Cause,
@@ -247,7 +248,7 @@ def _continue_from(checkpoint: Checkpoint, owner: FeedOwner) -> None:
             state = restore_foreign(checkpoint.state)
             series = SeriesStore()
             with suppress(SamplesError):  # if their format has changed, the graphs begin now
-                series = restore_series((checkpoint.samples,))
+                series = restore_series((upgrade_samples(checkpoint.samples, checkpoint.fold),))
     except (CheckpointError, SamplesError) as error:
         _log.error("the recorder's checkpoint is invalid: %s", error)
         return

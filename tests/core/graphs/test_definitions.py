@@ -18,9 +18,7 @@ from tests.support.fakes import FakeCluster
 from tests.support.fold_driver import FoldDriver, three_live
 
 
-@pytest.mark.parametrize(
-    "kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "sender", "delay", "held", "messages"})
-)
+@pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "sender", "delay"}))
 def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
     live = FakeCluster()
     live.go_live()

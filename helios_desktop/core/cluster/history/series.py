@@ -51,10 +51,7 @@ SeriesKind = Literal[
     _MetricKind,
     "sender",
     "delay",
-    "held",
-    "messages",
 ]
-"""Only the checkpoints of earlier versions have "held" and "messages"."""
 ALL_RPCS: Final = "all RPCs"
 RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
 """The guide's `latency` message has these for each kind of RPC. It does not say which period they cover."""

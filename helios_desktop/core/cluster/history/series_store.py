@@ -9,7 +9,6 @@ import msgspec
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.series import (
-    ALL_RPCS,
     CAPACITY,
     SAMPLE_BYTES,
     TOPICS,
@@ -168,18 +167,7 @@ Versions = Mapping[SeriesKey, int]
 
 _Samples = list[tuple[SeriesKey, SeriesTail]]
 _encode: Final = msgspec.msgpack.Encoder().encode
-_DECODER: Final = msgspec.msgpack.Decoder(_Samples)
-
-
-def _decode(samples: bytes) -> _Samples:
-    """Earlier versions stored the rate of messages, and the mix of all RPCs under the key of AppendEntries."""
-    tails = []
-    for key, tail in _DECODER.decode(samples):
-        if key.kind == "peer" and tail.origin.endswith(" mixture"):
-            tails.append((replace(key, rpc=ALL_RPCS), tail))
-        elif key.kind not in ("held", "messages"):
-            tails.append((key, tail))
-    return tails
+_decode: Final = msgspec.msgpack.Decoder(_Samples).decode
 
 
 class SamplesError(ValueError):

@@ -161,10 +161,8 @@ def _next_level(
 
 def _intervals_until(level: LatencyLevel, now_ns: int) -> tuple[int, ...]:
     """Return the time before each usual value, and the time after the last. An unknown one is a status period."""
-    unknown_count = len(level.usual_ms) - len(level.intervals_ns)
-    unknown_ns = (STATUS_PERIOD_NS,) * unknown_count
     passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
-    return *unknown_ns, *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
+    return *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
 
 
 def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> float:

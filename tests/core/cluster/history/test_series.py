@@ -4,13 +4,12 @@ import math
 import random
 from typing import Any
 
-import msgspec
 import numpy as np
 import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.metric_history import MAX_NAMES
-from helios_desktop.core.cluster.history.series import ALL_RPCS, CAPACITY, Series, SeriesKey, SeriesTail
+from helios_desktop.core.cluster.history.series import ALL_RPCS, CAPACITY, Series, SeriesKey
 from helios_desktop.core.cluster.history.series_store import SeriesStore, new_samples, restore_series, split_samples
 from helios_desktop.core.cluster.history.trends import longest_gap_s
 from helios_desktop.core.graphs.rates import counter_rates
@@ -315,20 +314,6 @@ def test_merged_series_have_a_break_at_a_blind_span() -> None:
     driver.beat(commit=120)
     driver.wait(3)
     assert breaks(driver.series.get(SeriesKey("term", "", "value"))) == [7]
-
-
-def test_samples_of_an_earlier_version_lose_the_message_rate_and_name_the_mix() -> None:
-    def tail(origin: str) -> SeriesTail:
-        return replace(filled(2).tail(0), origin=origin)
-
-    node2 = SeriesKey("peer", "node2", "p50")
-    node3 = SeriesKey("peer", "node3", "p50")
-    stored = [
-        ({"kind": "messages", "name": "", "stat": "value", "observer": "node1"}, tail("node1 ")),
-        (node2, tail("node1 mixture")),
-        (node3, tail("node1 append_entries")),
-    ]
-    assert restore_series([msgspec.msgpack.encode(stored)]).keys() == [replace(node2, rpc=ALL_RPCS), node3]
 
 
 def test_metrics_have_one_sample_per_message() -> None:

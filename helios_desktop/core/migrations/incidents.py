@@ -1,22 +1,31 @@
-"""Reads the incidents and outages that earlier versions have stored.
+"""Migrations for incidents, which are stored both in events and in checkpoints."""
 
-An incident of 0.2.0 had one cause, and kept only its longest outage. Until 0.6.0, two flags said how certain that was.
-"""
-
-import re
 from typing import Annotated, Any, Final
 
 import msgspec
 from msgspec import Meta, Struct
 
+from helios_desktop.core.migrations.steps import JsonObject, Step, apply_steps
+from helios_desktop.core.model.event import StoredFact
 from helios_desktop.core.model.formatting import length_text
-from helios_desktop.core.model.incident import Certainty, Fault
 from helios_protocol.timestamps import NS
 
 _MAX_COPIED_BYTES: Final = 1_000_000
 """Each member gets a copy of the cause and the detail. A manipulated file could fill the memory with them."""
-_UNPROVED_OUTAGE: Final = re.compile(rb'"is_proved":false(?=,"is_begin_seen":([^{}]{0,300}))')
-"""This pattern cannot match inside a JSON string, whose quotes are escaped."""
+_FAULT_FIELDS: Final = (
+    "cause",
+    "since_ns",
+    "severity",
+    "ending",
+    "is_probable",
+    "is_past",
+    "is_begin_seen",
+    "is_end_seen",
+    "was_leader",
+    "detail",
+    "value",
+    "lingers_ns",
+)
 _Natural = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 
@@ -34,16 +43,28 @@ class _OldIncident(Struct):
     outage: dict[str, Any] | None = None
 
 
-def upgraded_incident(stored: object) -> object:
-    """Convert the decoded JSON of an incident from the old layout, which has the key `phrases`, to the current one.
+def upgrade_fact(stored: StoredFact) -> StoredFact:
+    """Convert an event's body to the current format. Event rows have no fold version, so every step runs.
 
-    Any other value is returned unchanged.
+    Raises:
+        msgspec.MsgspecError: The JSON is damaged, or has an unknown structure.
+    """
+    if stored.type != "Incident":
+        return stored
+
+    incident = msgspec.json.decode(stored.body, type=JsonObject)
+    apply_steps(STEPS, incident, fold_version=None)
+    return StoredFact(stored.type, msgspec.Raw(msgspec.json.encode(incident)))
+
+
+def split_into_faults(stored: JsonObject) -> None:
+    """Convert an incident with a single cause, and only its longest outage, to one fault per member.
 
     Raises:
         msgspec.ValidationError: The old incident is invalid or too large.
     """
-    if not isinstance(stored, dict) or "phrases" not in stored:
-        return stored
+    if "phrases" not in stored:
+        return
 
     old = msgspec.convert(stored, _OldIncident)
     since_ns = old.since_ns
@@ -56,13 +77,14 @@ def upgraded_incident(stored: object) -> object:
     if stored.get("ending") == "removed":
         past += f", until {'it was' if len(old.nodes) == 1 else 'they were'} removed"
 
-    fault_fields = {key: stored[key] for key in (*Fault.__struct_fields__, "lingers_ns") if stored.get(key) is not None}
+    fault_fields = {key: stored[key] for key in _FAULT_FIELDS if stored.get(key) is not None}
     if len(msgspec.json.encode(fault_fields)) * len(old.nodes) > _MAX_COPIED_BYTES:
         raise msgspec.ValidationError("the incident is too large")
     faults = [fault_fields | {"node": node, "until_ns": over_ns} for node in old.nodes or ("",)]
     span_fields = {"until_ns": last_ns, "found_ns": since_ns, "last_ns": last_ns, "is_open": over_ns is None}
 
-    return stored | {
+    del stored["phrases"]
+    stored |= {
         "opened_ns": since_ns,
         "active_ns": last_ns,
         "is_closed": old.until_ns is not None,
@@ -79,14 +101,16 @@ def upgraded_incident(stored: object) -> object:
     }
 
 
-def upgraded_outages(stored: bytes) -> bytes:
-    """Return stored JSON with a `certainty` in each outage that has `is_proved` and `is_probable` instead.
+def convert_certainty(owner: JsonObject) -> None:
+    """Replace `is_proved` and `is_probable` with `certainty` in the outages of an incident or a cluster state."""
+    for outage in owner.get("outages", ()):
+        is_proved = outage.pop("is_proved", True)
+        is_probable = outage.pop("is_probable", False)
+        if not is_proved:  # the default certainty is "proved"
+            outage["certainty"] = "probable" if is_probable else "local"
 
-    This works on the text, because decoding each checkpoint twice would slow down every step in time.
-    """
 
-    def certainty(match: re.Match[bytes]) -> bytes:
-        is_probable = b'"is_probable":true' in match[1]
-        return f'"certainty":"{Certainty.PROBABLE if is_probable else Certainty.LOCAL}"'.encode()
-
-    return _UNPROVED_OUTAGE.sub(certainty, stored)
+STEPS: Final[tuple[Step[JsonObject], ...]] = (
+    Step(71, split_into_faults),
+    Step(86, convert_certainty),
+)

@@ -10,6 +10,7 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.incidents.rows import incident_row
+from helios_desktop.core.migrations.incidents import upgrade_fact
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import StoredFact, restore_fact
 from helios_desktop.core.model.incident import Certainty, Incident, Outage
@@ -44,7 +45,7 @@ HOSTILE: Final[tuple[object, ...]] = (
 
 
 def from_event(stored: object) -> Incident:
-    incident = restore_fact(StoredFact("Incident", msgspec.Raw(json.dumps(stored))))
+    incident = restore_fact(upgrade_fact(StoredFact("Incident", msgspec.Raw(json.dumps(stored)))))
     assert isinstance(incident, Incident)
     return incident
 
@@ -87,7 +88,7 @@ def test_stored_outage_keeps_its_certainty(flags: dict[str, object], certainty: 
     quoted = msgspec.json.encode(outage).decode()
     fault = {"cause": "silent", "since_ns": 1, "is_probable": True, "detail": quoted}
     stored = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
-    restored = restore_fact(StoredFact("Incident", msgspec.Raw(stored)))
+    restored = restore_fact(upgrade_fact(StoredFact("Incident", msgspec.Raw(stored))))
     assert isinstance(restored, Incident)
     assert restored.outages == (Outage(TimeBounds(1, 2), 3, certainty=certainty),)
     assert restored.main.detail == quoted

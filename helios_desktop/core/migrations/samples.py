@@ -1,0 +1,51 @@
+"""Migrations for the graph samples in a checkpoint."""
+
+from functools import partial
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from helios_desktop.core.migrations.steps import Step, apply_steps
+from helios_protocol.json_codec import DECODE_ERRORS
+
+_Samples = list[tuple[dict[str, str], msgspec.Raw]]
+"""The fields of each `SeriesKey`, with its encoded `SeriesTail`."""
+
+
+class _TailOrigin(Struct):
+    origin: str
+
+
+def upgrade_samples(stored: bytes, fold_version: int) -> bytes:
+    """Convert a checkpoint's uncompressed samples from `fold_version` to the current format.
+
+    Invalid samples are returned unchanged, so that they fail when the graphs are loaded and the state remains usable.
+    """
+    if not any(step.applies_to(fold_version) for step in STEPS):
+        return stored
+
+    try:
+        samples = msgspec.msgpack.decode(stored, type=_Samples)
+        apply_steps(STEPS, samples, fold_version)
+    except DECODE_ERRORS:
+        return stored
+    return msgspec.msgpack.encode(samples)
+
+
+def _label_mixed_latency(samples: _Samples) -> None:
+    """Give a peer's combined RPC latency its own key. It used to share the key of AppendEntries."""
+    for key, tail in samples:
+        if key["kind"] == "peer" and msgspec.msgpack.decode(tail, type=_TailOrigin).origin.endswith(" mixture"):
+            key["rpc"] = "all RPCs"
+
+
+def _drop_series(kind: str, samples: _Samples) -> None:
+    samples[:] = [(key, tail) for key, tail in samples if key["kind"] != kind]
+
+
+STEPS: Final[tuple[Step[_Samples], ...]] = (
+    Step(77, _label_mixed_latency),
+    Step(77, partial(_drop_series, "messages")),
+    Step(85, partial(_drop_series, "held")),
+)

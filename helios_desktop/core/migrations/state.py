@@ -1,0 +1,166 @@
+"""Migrations for the cluster state in a checkpoint."""
+
+from collections.abc import Callable
+from copy import deepcopy
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.migrations.incidents import convert_certainty, split_into_faults
+from helios_desktop.core.migrations.steps import JsonObject, Step, apply_steps
+from helios_desktop.core.model.observation import HELIOS_SOURCE, STATUS_PERIOD_NS
+from helios_desktop.core.sources.readers import READERS
+from helios_protocol.topics import Topic
+
+_OBSERVER_GROUPS: Final = {
+    "connection": (
+        "phase",
+        "cause",
+        "diagnosis",
+        "detail",
+        "attempt",
+        "retry_at_ns",
+        "token_expires_at_ns",
+        "changed",
+        "since_ns",
+        "opened_ns",
+        "epoch",
+        "login_path",
+        "is_catching_up",
+    ),
+    "traffic": (
+        "last_ns",
+        "messages",
+        "malformed",
+        "lost",
+        "counters",
+        "topics",
+        "rate_samples",
+        "rtt_ns",
+        "clock_offset_ns",
+    ),
+    "freshness": ("last_status_ns", "steady_ns", "is_stale", "is_silent"),
+}
+
+
+def upgrade_state(stored: bytes, fold_version: int | None) -> bytes:
+    """Convert a checkpoint's state to the current format.
+
+    Args:
+        stored: The state as uncompressed JSON.
+        fold_version: The `FOLD_VERSION` that wrote the state; None if unknown.
+
+    Raises:
+        msgspec.MsgspecError: The JSON is damaged, or has an unknown structure.
+    """
+    state = msgspec.json.decode(stored, type=JsonObject)
+    apply_steps(STEPS, state, fold_version)
+    return msgspec.json.encode(state)
+
+
+def _add_fields(**defaults: object) -> Callable[[JsonObject], None]:
+    """Return an upgrade that adds missing top-level fields. Unlike nested fields, they have no default when decoded."""
+
+    def upgrade(state: JsonObject) -> None:
+        for name, default in defaults.items():
+            state.setdefault(name, deepcopy(default))
+
+    return upgrade
+
+
+def _group_observer_fields(state: JsonObject) -> None:
+    """Move each observer's flat fields into `connection`, `traffic` and `freshness`."""
+    for observer in state["observers"].values():
+        if "phase" in observer:
+            for group, names in _OBSERVER_GROUPS.items():
+                observer[group] = {name: observer.pop(name) for name in names if name in observer}
+
+
+def _add_capabilities(state: JsonObject) -> None:
+    """Take missing capabilities from each observer's source, since the defaults only describe Helios."""
+    for observer in state["observers"].values():
+        reader = READERS.get(observer.get("source") or HELIOS_SOURCE)
+        if reader is not None and "phase" in observer:  # only the flat layout lacks them
+            observer["capabilities"] = msgspec.to_builtins(reader.capabilities) | observer["capabilities"]
+
+
+def _split_open_incidents(state: JsonObject) -> None:
+    for incident in state["open_incidents"]:
+        split_into_faults(incident)
+
+
+def _add_has_peer_reports(state: JsonObject) -> None:
+    """Derive `has_peer_reports` from the peer contacts in the latest reports."""
+    if "has_peer_reports" in state:
+        return
+
+    contacts: list[JsonObject] = []
+    for observer in state["observers"].values():
+        if reported_contacts := observer["report"].get("contacts"):
+            contacts += reported_contacts["value"].values()
+    state["has_peer_reports"] = any(
+        contact.get("quiet_ns") is not None or contact.get("is_failing") for contact in contacts
+    )
+
+
+def _convert_all_certainties(state: JsonObject) -> None:
+    for owner in (state, *state["open_incidents"]):
+        convert_certainty(owner)
+
+
+def _add_was_busy_before(state: JsonObject) -> None:
+    """Set `was_busy_before` on an ongoing outage. It used to be implied by a start at the exact time of a write."""
+    if not state["outages"]:
+        return
+
+    outage = state["outages"][-1]
+    if outage.get("ended_ns") is None and "was_busy_before" not in outage:
+        latest_start_ns = outage["began_ns"][1]
+        outage["was_busy_before"] = any(advance["at_ns"] == latest_start_ns for advance in state["writes"]["rises"])
+
+
+def _add_latency_intervals(state: JsonObject) -> None:
+    """Assume one status period between baseline latencies that were stored without their intervals."""
+    for observer in state["observers"].values():
+        for level in observer.get("latency_levels", {}).values():
+            if not level.get("intervals_ns"):
+                level["intervals_ns"] = [STATUS_PERIOD_NS] * len(level["usual_ms"])
+
+
+def _add_new_topics(state: JsonObject) -> None:
+    """Add empty statistics for topics that were declared later, so that a new topic needs no step of its own."""
+    for observer in state["observers"].values():
+        traffic = observer["traffic"]
+        for topic in Topic:
+            if topic not in traffic["topics"]:
+                traffic["topics"][topic.value] = {}
+                for sample in traffic["rate_samples"]:
+                    sample["counts"].append(0)
+
+
+STEPS: Final[tuple[Step[JsonObject], ...]] = (
+    # Release 0.2.0 wrote fold version 45.
+    Step(71, _add_capabilities),
+    Step(71, _group_observer_fields),
+    Step(71, _split_open_incidents),
+    Step(71, _add_fields(recent_findings=[])),
+    Step(72, _add_fields(late_ns=0, last_sleep=None)),
+    # 0.3.0 wrote 73.
+    Step(77, _add_fields(resolved_ns=0)),
+    # 0.4.0 wrote 78.
+    Step(80, _add_fields(last_seen=None)),
+    # 0.5.0 wrote 80.
+    Step(81, _add_has_peer_reports),
+    Step(82, _add_fields(mixes_simulation=False)),
+    Step(83, _add_fields(outdated="verdict")),
+    # 0.6.0 wrote 83.
+    Step(86, _convert_all_certainties),
+    # 0.7.0 wrote 86.
+    Step(87, _add_fields(withdrawn_outages=[])),
+    Step(87, _add_was_busy_before),
+    # 0.8.0 wrote 87.
+    Step(88, _add_fields(earlier_nodes={})),
+    Step(88, _add_latency_intervals),
+    Step(89, _add_fields(colour_slots={})),
+    Step(None, _add_new_topics),
+)

@@ -1,0 +1,46 @@
+"""Migration steps, and their selection by fold version."""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+import msgspec
+
+T = TypeVar("T")
+JsonObject = dict[str, Any]
+
+
+@dataclass(frozen=True)
+class Step(Generic[T]):
+    """One change to a stored format.
+
+    Attributes:
+        version: The first `FOLD_VERSION` that always wrote the new format; None if any version may need the step.
+        upgrade: Converts decoded data in place. It must leave data unchanged that is already in this or a later format.
+    """
+
+    version: int | None
+    upgrade: Callable[[T], None]
+
+    def applies_to(self, fold_version: int | None) -> bool:
+        """Return whether data from `fold_version` may need this step. None means that the version is unknown."""
+        return self.version is None or fold_version is None or fold_version < self.version
+
+
+def apply_steps(steps: Iterable[Step[T]], data: T, fold_version: int | None) -> None:
+    """Upgrade decoded data in place.
+
+    Args:
+        steps: The steps for this kind of data, oldest first.
+        data: Untrusted input, which has not been validated yet.
+        fold_version: The `FOLD_VERSION` that wrote the data. If it is None, every step runs.
+
+    Raises:
+        msgspec.ValidationError: The data does not have the structure that a step expects.
+    """
+    try:
+        for step in steps:
+            if step.applies_to(fold_version):
+                step.upgrade(data)
+    except (AttributeError, LookupError, TypeError) as error:
+        raise msgspec.ValidationError(f"unexpected structure: {error!r}") from error

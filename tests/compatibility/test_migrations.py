@@ -1,0 +1,67 @@
+"""Idempotence and version selection of the migrations, on the recordings of every release."""
+
+import lzma
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, restore
+from helios_desktop.core.cluster.history.series_store import decode_samples
+from helios_desktop.core.journal.chunk import inflate
+from helios_desktop.core.journal.files import opened
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.migrations.incidents import upgrade_fact
+from helios_desktop.core.migrations.samples import upgrade_samples
+from helios_desktop.core.migrations.state import upgrade_state
+from helios_desktop.core.model.compression import decompress
+from helios_desktop.core.model.event import StoredFact
+from tests.compatibility.freeze import RELEASES
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(params=sorted(RELEASES.glob("*/*.helios.xz")), ids=lambda path: f"{path.parent.name}-{path.stem}")
+def reader(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[JournalReader]:
+    path = tmp_path / "recording.helios"
+    path.write_bytes(lzma.decompress(request.param.read_bytes()))
+    with opened(path) as recording:
+        yield recording
+
+
+def test_state_upgrade_is_idempotent(reader: JournalReader) -> None:
+    for stored, fold in reader.select("SELECT state, fold FROM checkpoint"):
+        upgraded = upgrade_state(decompress(stored, MAX_STATE_BYTES), fold)
+        assert upgrade_state(upgraded, fold) == upgraded
+
+
+def test_skipped_state_steps_are_unnecessary(reader: JournalReader) -> None:
+    for stored, fold in reader.select("SELECT state, fold FROM checkpoint"):
+        assert restore(stored, fold) == restore(stored, fold_version=None)
+
+
+def test_samples_need_no_second_upgrade(reader: JournalReader) -> None:
+    """Version 0 repeats the selected steps, and also runs the skipped ones."""
+    for stored, fold in reader.select("SELECT samples, fold FROM checkpoint"):
+        upgraded = upgrade_samples(inflate(stored), fold)
+        assert upgrade_samples(upgraded, fold_version=0) == upgraded
+
+
+def test_reader_upgrades_samples(reader: JournalReader) -> None:
+    for run, seq in reader.select("SELECT run, seq FROM checkpoint"):
+        checkpoint = reader.checkpoint(seq)
+        (row,) = reader.samples(run, seq, limit=1)
+
+        assert checkpoint is not None
+        assert decode_samples(checkpoint.samples) == decode_samples(row.samples)
+
+
+def test_incident_upgrade_is_idempotent(reader: JournalReader) -> None:
+    rows = list(reader.select("SELECT details FROM event WHERE type LIKE 'incident%' OR type = 'outage'"))
+    assert rows
+
+    for (details,) in rows:
+        fact = msgspec.json.decode(details, type=dict[str, msgspec.Raw])["fact"]
+        upgraded = upgrade_fact(msgspec.json.decode(fact, type=StoredFact))
+        assert upgrade_fact(upgraded) == upgraded

@@ -1,0 +1,36 @@
+"""Migrations of graph samples."""
+
+import msgspec
+import pytest
+
+from helios_desktop.core.cluster.history.series import ALL_RPCS, Series, SeriesKey, SeriesTail
+from helios_desktop.core.cluster.history.series_store import restore_series
+from helios_desktop.core.migrations.samples import upgrade_samples
+
+
+def tail(origin: str) -> SeriesTail:
+    series = Series()
+    series.append(1_000.0, 1.0, origin=origin, is_after_gap=False)
+    return series.tail(0)
+
+
+def test_mixed_latency_is_labelled() -> None:
+    mixed = SeriesKey("peer", "node2", "p50")
+    append_entries = SeriesKey("peer", "node3", "p50")
+    stored = msgspec.msgpack.encode([(mixed, tail("node1 mixture")), (append_entries, tail("node1 append_entries"))])
+
+    series = restore_series([upgrade_samples(stored, 73)])
+
+    assert series.keys() == [msgspec.structs.replace(mixed, rpc=ALL_RPCS), append_entries]
+
+
+@pytest.mark.parametrize(("kind", "fold_version"), [("messages", 73), ("held", 83)])
+def test_obsolete_series_is_dropped(kind: str, fold_version: int) -> None:
+    stored = msgspec.msgpack.encode([({"kind": kind, "name": "", "stat": "value"}, tail("node1 "))])
+
+    assert not restore_series([upgrade_samples(stored, fold_version)]).keys()
+
+
+@pytest.mark.parametrize("stored", [b"", b"nonsense", msgspec.msgpack.encode([({}, {})])])
+def test_invalid_samples_are_unchanged(stored: bytes) -> None:
+    assert upgrade_samples(stored, 45) == stored

@@ -1,0 +1,52 @@
+"""Migrations of the cluster state, and the fallback if they do not help."""
+
+import json
+
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, MAX_STATE_BYTES, CheckpointError, restore, store
+from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
+from helios_desktop.core.migrations.state import upgrade_state
+from helios_desktop.core.model.compression import decompress
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from tests.core.cluster.checkpoints import packed
+from tests.support.fold_driver import three_live
+
+
+@pytest.fixture
+def current_json() -> bytes:
+    return decompress(store(three_live().state), MAX_STATE_BYTES)
+
+
+def test_current_state_is_unchanged(current_json: bytes) -> None:
+    assert upgrade_state(current_json, None) == current_json
+
+
+def test_version_selects_steps(current_json: bytes) -> None:
+    state = json.loads(current_json)
+    del state["mixes_simulation"]
+
+    assert not restore(packed(state), 81).mixes_simulation
+    with pytest.raises(CheckpointError, match="mixes_simulation"):
+        restore(packed(state), 82)
+
+
+def test_latency_intervals_are_added(current_json: bytes) -> None:
+    state = json.loads(current_json)
+    name = next(iter(state["observers"]))
+    state["observers"][name]["latency_levels"] = {"append_entries": {"usual_ms": [1.0, 2.0]}}
+
+    (level,) = restore(packed(state), 86).observers[name].latency_levels.values()
+
+    assert level.intervals_ns == (STATUS_PERIOD_NS, STATUS_PERIOD_NS)
+
+
+@pytest.mark.parametrize("fold_version", [1, FOLD_VERSION + 1])
+@pytest.mark.parametrize("outages", [7, [None], [{}]])
+def test_unknown_format_falls_back(current_json: bytes, fold_version: int, outages: object) -> None:
+    stored = packed(json.loads(current_json) | {"outages": outages})
+
+    state = restore_checked(stored, fold_version)
+
+    assert state.members
+    assert state == restore_foreign(stored)
