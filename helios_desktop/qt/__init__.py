@@ -1,7 +1,8 @@
 """The window. Only this package imports Qt."""
 
-import builtins
 import os
+
+from helios_desktop.qt.compat.shiboken import import_qt_without_hook
 
 
 def load_qt() -> None:
@@ -10,9 +11,4 @@ def load_qt() -> None:
     for variable in ("QT_API", "PYQTGRAPH_QT_LIB"):
         os.environ.pop(variable, None)
 
-    # WORKAROUND(PySide6 6.12): it installs an import function that searches the source of each later module for
-    # `from __feature__ import …`, which we do not use. Remove this when that no longer slows the benchmark `start`.
-    original_import = builtins.__import__
-    import PySide6.QtCore  # noqa: F401, PLC0415 - imported for its effect, between these two lines
-
-    builtins.__import__ = original_import
+    import_qt_without_hook()

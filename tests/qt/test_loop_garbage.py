@@ -8,7 +8,7 @@ import pytest
 from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.loop import gc_in_this_thread
+from helios_desktop.qt.compat.pyside import gc_in_this_thread
 from tests.support.waiting import until
 
 

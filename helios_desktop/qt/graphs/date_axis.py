@@ -9,6 +9,7 @@ from PySide6.QtGui import QFontMetrics, QPainter
 
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.qt.compat.pyqtgraph import invalidate_axis
 from helios_desktop.qt.graphs.placed_graph import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
 from helios_protocol.timestamps import NS, EpochNs
@@ -27,10 +28,6 @@ class DateAxis(pg.AxisItem):
 
     def __init__(self, box: pg.ViewBox) -> None:
         super().__init__("bottom", pen=pg.mkPen(None), maxTickLength=0)
-        # WORKAROUND(pyqtgraph 0.14): with `autoSIPrefix`, each new range lays out the title of the axis again.
-        # Remove it when pyqtgraph skips that for an axis without a title.
-        self.autoSIPrefix = False
-
         self._times = TimeStyle.UTC
         self._now_s = 0.0
         self._room_px = 1.0
@@ -71,7 +68,7 @@ class DateAxis(pg.AxisItem):
     def avoid(self, covered: Sequence[QRectF]) -> None:
         """Leave out the labels that touch these areas of the scene."""
         self._covered = [self.mapRectFromScene(area) for area in covered]
-        self.picture = None  # pyqtgraph's cache of the drawn axis
+        invalidate_axis(self)
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return one level of ticks, in seconds since the epoch."""

@@ -3,12 +3,11 @@
 from collections.abc import Sequence
 from typing import Any
 
-import pyqtgraph as pg
 from PySide6.QtCore import QRectF, QSize, Qt
-from PySide6.QtGui import QMouseEvent
-from PySide6.QtWidgets import QGraphicsScene, QGraphicsWidget, QWidget
+from PySide6.QtWidgets import QGraphicsScene, QWidget
 
 from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.qt.compat.pyqtgraph import GraphicsLayoutWidget, item_layout
 from helios_desktop.qt.graphs.date_axis import DateAxis
 from helios_desktop.qt.graphs.placed_graph import AXIS_PX, TITLE_PX, GraphStyle, PlacedGraph
 from helios_desktop.qt.graphs.plot import Plot
@@ -17,7 +16,7 @@ from helios_desktop.qt.style.measures import scaled
 from helios_protocol.timestamps import NS, EpochNs
 
 
-class GraphStack(pg.GraphicsLayoutWidget):
+class GraphStack(GraphicsLayoutWidget):
     """A transparent pyqtgraph view with plots one below the other, and their time axis. Call `arrange`, then `draw`.
 
     The view does not repaint itself. Its parent must cause the repaints, and paints the lanes and the gutter.
@@ -29,18 +28,12 @@ class GraphStack(pg.GraphicsLayoutWidget):
     """
 
     def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        # WORKAROUND(pyqtgraph 0.14): the rate limit drops the last mouse move. Remove it when that move is delivered.
-        pg.setConfigOption("mouseRateLimit", 0)
-
+        super().__init__(parent)
         self.setBackgroundBrush(Qt.BrushStyle.NoBrush)
         self.setStyleSheet("GraphStack { background: transparent }")
         self.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.NoContextMenu)
 
-        # WORKAROUND(pyqtgraph 0.14): items invalidate themselves while they are painted, which would paint each frame
-        # four times. Remove it when they no longer do.
-        self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
         self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
 
         self.box: Any = TimeBox()
@@ -75,8 +68,7 @@ class GraphStack(pg.GraphicsLayoutWidget):
         self.show()  # a hidden view does not resize its scene
         self.box.setGeometry(gutter, 0, size.width() - gutter, size.height() - AXIS_PX)
         for item in (self.ci, *(plot.item for plot in self.plots)):
-            # WORKAROUND(pyqtgraph 0.14): an attribute hides the method `layout`. Remove it when `item.layout()` works.
-            QGraphicsWidget.layout(item).activate()
+            item_layout(item).activate()
         return [plot.area for plot in self.plots[:count]]
 
     def draw(self, graphs: Sequence[PlacedGraph], scale: TimeScale, style: GraphStyle, now_ns: EpochNs) -> None:
@@ -93,10 +85,3 @@ class GraphStack(pg.GraphicsLayoutWidget):
         self.axis.draw(axis_area, style, now_ns)
         for plot, placed in zip(self.plots, graphs, strict=False):
             plot.draw(placed)
-
-    def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Pass on only the left button."""
-        # WORKAROUND(pyqtgraph 0.14): the scene would wait for the release of the right button, which a context menu
-        # takes. Remove it when pyqtgraph copes with a missing release.
-        if event.button() is Qt.MouseButton.LeftButton:
-            super().mousePressEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

@@ -26,6 +26,7 @@ from PySide6.QtWidgets import QFrame, QTextBrowser, QWidget
 
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
+from helios_desktop.qt.compat.pyside import collapse_empty_blocks
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
@@ -330,7 +331,7 @@ class DetailsText(QTextBrowser):
         self._shown = body, subject
         self.setFont(ui_font(px))
         self.setHtml(body)
-        self._close_gaps()
+        collapse_empty_blocks(self.document())
         self._set_margins()
         self.verticalScrollBar().setValue(scroll)
         self._mark(scrolls=not is_same_page)
@@ -349,17 +350,6 @@ class DetailsText(QTextBrowser):
         frame.setRightMargin(MARGIN - bar_px)
         if frame != self.document().rootFrame().frameFormat():
             self.document().rootFrame().setFrameFormat(frame)
-
-    def _close_gaps(self) -> None:
-        """Collapse the empty lines that Qt adds after each table."""
-        # WORKAROUND(PySide6 6.12): the HTML has no such lines. Remove this method when Qt no longer adds them.
-        flat = QTextBlockFormat()
-        flat.setLineHeight(1, QTextBlockFormat.LineHeightTypes.FixedHeight.value)
-        block = self.document().begin()
-        while block.isValid():
-            if not block.text() and QTextCursor(block).currentTable() is None:
-                QTextCursor(block).mergeBlockFormat(flat)
-            block = block.next()
 
     def loadResource(self, kind: int, name: QUrl | str) -> object:
         """Return a picture. Nothing is loaded from files or the network."""

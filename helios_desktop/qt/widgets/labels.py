@@ -7,6 +7,7 @@ from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QFrame, QGraphicsOpacityEffect, QLabel, QSizePolicy, QWidget
 
 from helios_desktop.core.model.health import Health
+from helios_desktop.qt.compat.pyside import repolish
 from helios_desktop.qt.style.icons import ICON_PX, symbol_pixmap
 from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import BODY, SMALL
@@ -230,11 +231,7 @@ def show_health(area: QWidget, level: Health) -> None:
 def _restyle(widget: QWidget, name: str, value: str) -> None:
     if widget.property(name) != value:
         widget.setProperty(name, value)
-        # WORKAROUND(PySide6 6.12): Qt does not apply the style sheet again when a property changes.
-        # Remove it when Qt does.
-        for part in (widget, *filter(widget.isAncestorOf, widget.findChildren(QWidget))):  # not its popups
-            part.style().polish(part)
-        QWidget.update(widget)
+        repolish(widget)
 
 
 def show_tip(widget: QWidget, text: str) -> None:

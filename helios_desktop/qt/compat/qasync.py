@@ -1,0 +1,126 @@
+"""Patches for qasync's event loop.
+
+They use private names of qasync and asyncio, so `pyproject.toml` sets upper bounds on the qasync and Python versions.
+"""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+from contextvars import Context
+from functools import partial
+from typing import Any
+
+import qasync
+from PySide6.QtCore import (
+    QAbstractEventDispatcher,
+    QCoreApplication,
+    QEventLoop,
+    QTimer,
+    qInstallMessageHandler,
+)
+
+
+def process_events_until(app: QCoreApplication, is_done: Callable[[], bool]) -> None:
+    """Keep processing events although Qt is quitting."""
+    while not is_done():
+        qInstallMessageHandler(lambda *_message: None)  # without a display, Qt would repeat its message at each step
+        app.eventDispatcher().processEvents(QEventLoop.ProcessEventsFlag.WaitForMoreEvents)
+
+
+# WORKAROUND(qasync 0.28): its loop ends with Qt's, even if tasks still run. Remove this when qasync lets them finish.
+class _Application:
+    """The part of the application that qasync uses.
+
+    If the X server exits, Qt stops its event loop. This one continues, so that `main` can still finish its files.
+    """
+
+    def __init__(self, app: QCoreApplication) -> None:
+        self._app = app
+        self._is_stopped = False
+
+    def exec(self) -> int:
+        """Process events until `exit`."""
+        self._is_stopped = False
+        code = self._app.exec()
+        process_events_until(self._app, lambda: self._is_stopped)
+        return code
+
+    def exit(self) -> None:
+        """Let `exec` return."""
+        self._is_stopped = True
+        self._app.exit()
+
+    def eventDispatcher(self) -> QAbstractEventDispatcher:
+        """Return the event dispatcher of the main thread."""
+        return self._app.eventDispatcher()
+
+
+class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
+    """qasync's loop, with one QTimer for all callbacks that are ready, and with support for newer Pythons."""
+
+    def __init__(self, app: QCoreApplication) -> None:
+        self._ready: deque[asyncio.Handle] = deque()
+        self._ready_timer = QTimer(singleShot=True)
+        self._ready_timer.timeout.connect(self._run_ready)
+        super().__init__(_Application(app))
+
+    def run_forever(self) -> object:
+        """Run until `stop`, beginning with the callbacks that have waited."""
+        self._ready_timer.start(0)
+        return super().run_forever()
+
+    def close(self) -> None:
+        """Run no more callbacks."""
+        self._ready_timer.stop()
+        super().close()
+
+    # WORKAROUND(qasync 0.28): it starts a timer per callback, which costs more than most callbacks.
+    # Remove this queue when qasync has one.
+
+    def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
+        """Run the callback in the next iteration of the loop."""
+        handle = asyncio.Handle(callback, args, self, context)
+        self._ready.append(handle)
+        if not self._ready_timer.isActive():
+            self._ready_timer.start(0)
+        return handle
+
+    def _run_ready(self) -> None:
+        """Run the ready callbacks. Those that they schedule run in the next iteration, after Qt's events."""
+        # Qt can process events while this loop does not run. Since Python 3.14, a task that is resumed then is lost.
+        # So is one that is resumed while another task lets Qt process events.
+        if not self.is_running() or asyncio.current_task(self) is not None:
+            return
+
+        remaining = len(self._ready)
+        while remaining and self._ready:  # a callback can run Qt's loop, which then runs the others
+            remaining -= 1
+            handle = self._ready.popleft()
+            if not handle.cancelled():
+                handle._run()
+        if self._ready and not self._ready_timer.isActive():
+            self._ready_timer.start(0)
+
+    def call_later(
+        self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
+    ) -> asyncio.Handle:
+        """Schedule the callback. `call_at` uses this too."""
+        # WORKAROUND(qasync 0.28): it rounds the delay down, and calls `asyncio.iscoroutinefunction`, which is
+        # deprecated since Python 3.14. Remove this method when it does neither.
+        # Qt counts whole milliseconds, and a callback must not run before its deadline.
+        delay = delay + 0.001 if delay > 0 else 0.0
+        handle: asyncio.Handle = self._add_callback(asyncio.Handle(callback, args, self, context), delay)
+        return handle
+
+    # WORKAROUND(qasync 0.28): since Python 3.15, asyncio passes `context` to these two methods.
+    # Remove them when qasync accepts it.
+
+    def _add_reader(self, fd: int, callback: Callable[..., object], *args: Any, context: Context | None = None) -> None:
+        if context is not None:
+            callback = partial(context.run, callback)
+        super()._add_reader(fd, callback, *args)
+
+    def _add_writer(self, fd: int, callback: Callable[..., object], *args: Any, context: Context | None = None) -> None:
+        if context is not None:
+            callback = partial(context.run, callback)
+        super()._add_writer(fd, callback, *args)
