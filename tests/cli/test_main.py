@@ -36,6 +36,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app.screenshot import Screenshot
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.timestamps import NS
@@ -130,9 +131,9 @@ def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable
 
 def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> None:
     start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
-    assert start.screenshot == desktop.Screenshot(Path("a.png"), 3.0, (1600, 900))
+    assert start.screenshot == Screenshot(Path("a.png"), 3.0, (1600, 900))
     assert start.theme == "dark"
-    assert started("a.helios --screenshot a.png").screenshot == desktop.Screenshot(Path("a.png"), 5.0, (1280, 800))
+    assert started("a.helios --screenshot a.png").screenshot == Screenshot(Path("a.png"), 5.0, (1280, 800))
     assert started("--demo").screenshot is None
 
 

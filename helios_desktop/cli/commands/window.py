@@ -122,6 +122,7 @@ def command(
         return _show_in_terminal(source)
 
     from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
+    from helios_desktop.qt.app.screenshot import Screenshot, ScreenshotError  # noqa: PLC0415 - the same
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
 
     request = OpenRequest(
@@ -132,10 +133,10 @@ def command(
         reanalyzes=reanalyzes,
     )
     size = size or _DEFAULT_SIZE
-    picture = None if screenshot is None else desktop.Screenshot(screenshot, after_s or _DEFAULT_AFTER_S, size)
+    picture = None if screenshot is None else Screenshot(screenshot, after_s or _DEFAULT_AFTER_S, size)
     try:
         return desktop.run(desktop.StartOptions(request, source.resolve, theme, picture))
-    except (desktop.StartError, RecordingError) as error:
+    except (ScreenshotError, RecordingError) as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
 
 

@@ -10,8 +10,9 @@ from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app.desktop import StartOptions, _open, _open_request
+from helios_desktop.qt.app.desktop import StartOptions, _resolve_cluster
 from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.second_launch import open_forwarded_request
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
@@ -38,21 +39,21 @@ def request_for(name: str) -> OpenRequest:
 
 async def test_a_requested_cluster_is_shown_once(host: WindowHost, program: Program) -> None:
     for _start in range(2):
-        await _open_request(request_for("a"), program, host)
+        await open_forwarded_request(request_for("a"), program, host)
         assert host.window.windowTitle() == "a · Helios"
         assert len(program.fleet.opened) == 1
 
 
 async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: WindowHost, program: Program) -> None:
-    await _open_request(request_for("a"), program, host)
+    await open_forwarded_request(request_for("a"), program, host)
     await program.secrets.set("b", "password", "pw")
-    await _open_request(request_for("b"), program, host)
+    await open_forwarded_request(request_for("b"), program, host)
     assert host.window.windowTitle() == "b · Helios"
     assert [opened.config.name for opened in program.fleet.opened] == ["a", "b"]
 
 
 async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: Program) -> None:
-    await _open_request(request_for("b"), program, host)
+    await open_forwarded_request(request_for("b"), program, host)
     dialog = await opened(host.window, ConnectDialog)
     dialog.reject()
     assert not program.fleet.opened
@@ -66,7 +67,7 @@ async def test_request_is_not_lost_to_an_open_dialog(host: WindowHost, program: 
     choose_action(host.window.commands["cluster.connect"])
     await until(lambda: bool(shown()))
     (first,) = shown()
-    await _open_request(OpenRequest(link=link) if link else request_for("b"), program, host)
+    await open_forwarded_request(OpenRequest(link=link) if link else request_for("b"), program, host)
     if link:  # a web page must not discard what the user has typed
         assert shown() == [first]
         first.reject()
@@ -75,12 +76,12 @@ async def test_request_is_not_lost_to_an_open_dialog(host: WindowHost, program: 
 
 
 async def test_an_unknown_name_is_reported_in_the_window(host: WindowHost, program: Program) -> None:
-    await _open_request(request_for("nonsense"), program, host)
+    await open_forwarded_request(request_for("nonsense"), program, host)
     assert "“nonsense”" in host.window.panels.banner.text
 
 
 async def test_a_missing_recording_is_reported_in_the_window(host: WindowHost, program: Program) -> None:
-    await _open_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, host)
+    await open_forwarded_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, host)
     assert str(Path("/nowhere/a.helios")) in host.window.panels.banner.text
 
 
@@ -101,9 +102,9 @@ def test_a_request_is_decoded_unchanged() -> None:
 
 async def test_missing_password_of_the_first_start_is_asked_in_the_window(host: WindowHost, program: Program) -> None:
     source = GivenSource(SourceOptions(name="b"))
-    opening = asyncio.create_task(_open(StartOptions(request_for("b"), source.resolve, None, None), host))
+    resolving = asyncio.create_task(_resolve_cluster(StartOptions(request_for("b"), source.resolve, None, None), host))
     dialog = await opened(host.window, QuestionDialog)
     dialog.secret.setText("typed")
     click(dialog.accept_button)
-    await opening
+    await host.connect(await resolving)
     assert [cluster.config.credentials.password for cluster in program.fleet.opened] == ["typed"]

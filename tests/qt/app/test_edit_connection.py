@@ -21,7 +21,7 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.app.desktop import _open_forwarded_cluster
+from helios_desktop.qt.app.second_launch import _open_forwarded_cluster
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
 from helios_desktop.qt.app.window_host import WindowHost

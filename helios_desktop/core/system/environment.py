@@ -1,0 +1,27 @@
+"""Environment variables that must be set before other libraries are imported."""
+
+import os
+from pathlib import Path
+
+from helios_desktop.core.system.version import PROGRAM
+from helios_system.portable import IS_WINDOWS
+from helios_system.root import use_own_folders
+
+
+def prepare_environment() -> None:
+    """Ensure a usable, safe home directory, and keep numpy from starting a thread pool."""
+    # Nothing here multiplies matrices, but numpy would start a thread per core for that, which takes a while.
+    os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+    if not IS_WINDOWS and not os.environ.get("HOME", "").startswith("/"):
+        os.environ["HOME"] = _home()
+    use_own_folders(PROGRAM)
+
+
+def _home() -> str:
+    """Return the home directory of a user who has no usable HOME, as in some containers."""
+    os.environ.pop("HOME", None)
+    try:
+        return str(Path.home())
+    except RuntimeError:
+        # There is no entry in /etc/passwd either, so settings have their defaults, and nothing can be saved.
+        return "/nonexistent"

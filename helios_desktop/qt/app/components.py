@@ -1,0 +1,115 @@
+"""Construction and teardown of the main window and the services behind it."""
+
+import asyncio
+import time
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QSettings, QTimer
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.cluster_config import retention_limits
+from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.journal.retention import RetentionLimits
+from helios_desktop.core.system.unexpected_errors import ErrorReporter
+from helios_desktop.demo.demo_cluster import DemoOptions
+from helios_desktop.qt.app.alert_controller import AlertController
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.second_launch import open_forwarded_request
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
+from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import THEMES
+from helios_desktop.qt.window.main_window import window_settings
+from helios_system.tasks import Tasks
+
+SESSION_FILE: Final = "last_open.json"
+"""Name of the session file, which is stored next to the journal folder."""
+
+
+class AppComponents:
+    """Owns the main window, the cluster monitors, settings and alerts. Create it on the running event loop.
+
+    Args:
+        app: The Qt application.
+        instance: Receives requests from later launches. None for a screenshot, which keeps its settings, layout and
+            journals in `scratch`, and starts no alert delivery.
+        scratch: A temporary folder, which the caller removes after `shut_down`.
+        demo: Options for the demo cluster.
+        theme: "dark" or "light"; None for the theme in the settings.
+
+    Attributes:
+        host: Opens clusters and recordings in `host.window`, which is initially hidden.
+        errors: Logs the event loop's unhandled exceptions, and shows them in the window.
+    """
+
+    def __init__(
+        self, app: QApplication, instance: SingleInstance | None, scratch: Path, *, demo: DemoOptions, theme: str | None
+    ) -> None:
+        self._instance = instance
+        self._tasks = Tasks()
+        self._session_tasks = Tasks()
+
+        if instance is None:
+            layout = QSettings(str(scratch / "window.ini"), QSettings.Format.IniFormat)
+            settings = LiveSettings(SettingsFile(scratch))
+            journals = scratch / "journals"
+        else:
+            layout = window_settings()
+            settings = LiveSettings(SettingsFile())
+            journals = journal_folder()
+
+        self._program = Program(
+            demo,
+            time.time_ns,
+            SavedClusters(),
+            Secrets(),
+            journals=journals,
+            scratch=scratch,
+            limits=lambda: _limits(settings),
+        )
+        self._session = SessionRestore(self._program, SessionFile(journals.parent / SESSION_FILE))
+        self.host = WindowHost(app, self._program, self._session, layout, settings, THEMES[theme] if theme else None)
+        window = self.host.window
+        self._session.ask = window.questions.ask
+        self._alerts = AlertController(app, self._program, window, settings)
+
+        # The error can occur while Qt paints, when the layout must not change.
+        self.errors = ErrorReporter(lambda text: QTimer.singleShot(0, window, partial(window.show_error, text)))
+        asyncio.get_running_loop().set_exception_handler(self.errors.handle_loop_error)
+
+    def start_services(self) -> None:
+        """Start watching the settings, delivering alerts, serving later launches and deleting expired history."""
+        program = self._program
+        self.host.settings.watch(program.saved_clusters.path)
+        if self._instance is not None:
+            self._alerts.begin()
+            self._instance.serve(lambda request: self._tasks.start(open_forwarded_request(request, program, self.host)))
+            self._tasks.start(program.apply_retention(), "retention")
+
+    def start_session(self, request: OpenRequest) -> None:
+        """Keep the session file up to date. If `request` is empty and the settings allow it, restore the session."""
+        has_request = request.recording or request.source.is_given or request.link
+        restores = self.host.settings.current.window.reopen and not has_request
+        self._session_tasks.start(self._session.run(self.host.window.show_error, restores=restores), "session")
+
+    async def shut_down(self) -> None:
+        """Save the session, stop the services, close the window, and stop all monitors and the demo gateway."""
+        await self._session_tasks.close()
+        if self._instance is not None:
+            self._instance.close()
+        await self._tasks.close()
+        await self._alerts.close()
+        await self.host.shut_down()
+        await self._program.fleet.end()
+
+
+def _limits(settings: LiveSettings) -> RetentionLimits:
+    """Return the retention limits. The threads that write journals call this."""
+    current, problems = settings.read
+    return retention_limits(current.recording, is_valid=not problems)

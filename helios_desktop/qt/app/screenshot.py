@@ -1,0 +1,59 @@
+"""Save an image of the main window for `--screenshot`."""
+
+import asyncio
+import os
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QBuffer
+from PySide6.QtGui import QImageWriter
+
+from helios_desktop.core.system.atomic_file import write_atomically
+from helios_desktop.qt.window.main_window import MainWindow
+
+_LOAD_TIMEOUT_S: Final = 60.0
+
+
+class ScreenshotError(Exception):
+    """The screenshot could not be saved, or an internal error occurred. The message is meant for the user."""
+
+
+@dataclass(frozen=True)
+class Screenshot:
+    """Draw the window offscreen with `size` (width and height), save it in `path` after `after_s` seconds, and exit."""
+
+    path: Path
+    after_s: float
+    size: tuple[int, int]
+
+
+async def take_screenshot(window: MainWindow, screenshot: Screenshot) -> None:
+    """Save an image of `window` once the delay has passed and its panels have loaded. Raises `ScreenshotError`."""
+    await asyncio.sleep(screenshot.after_s)
+    await _wait_until_loaded(window)
+    _save_picture(window, screenshot.path)
+
+
+async def _wait_until_loaded(window: MainWindow) -> None:
+    """Wait for the panels' background reads, which can outlast `Screenshot.after_s` on a busy machine."""
+    panels = window.panels
+    deadline_s = time.monotonic() + _LOAD_TIMEOUT_S
+    while time.monotonic() < deadline_s:
+        window.pacer.refresh()
+        if not (window.view.is_loading or panels.charts.is_loading or panels.timeline.is_loading):
+            return
+        await asyncio.sleep(0.1)
+
+
+def _save_picture(window: MainWindow, path: Path) -> None:
+    window.pacer.refresh()
+    picture = QBuffer()
+    writer = QImageWriter(picture, os.fsencode(path.suffix.removeprefix(".").lower()))
+    if not writer.write(window.grab().toImage()):
+        raise ScreenshotError(f"Cannot write {path}: the file name does not end in .png.")
+    try:
+        write_atomically(path, bytes(picture.data().data()))
+    except OSError as error:
+        raise ScreenshotError(f"Cannot write {path}: {error.strerror}.") from None

@@ -1,0 +1,74 @@
+"""Handle the requests that a second launch forwards to the running app through `SingleInstance`."""
+
+import os
+
+from helios_desktop.core.config.resolve import (
+    ApprovalNeededError,
+    ResolveError,
+    SourceOptions,
+    resolve_cluster,
+)
+from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.sources.net.endpoint import Question
+from helios_desktop.demo.demo_cluster import why_no_demo
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.single_instance import OpenRequest
+from helios_desktop.qt.app.window_host import WindowHost
+
+
+async def open_forwarded_request(request: OpenRequest, program: Program, host: WindowHost) -> None:
+    """Bring the window to the front, and open what another start asked for."""
+    window = host.window
+    if request.activation_token:
+        # Qt takes the token from here. It can expire while a large file is opened, so it is used first.
+        os.environ["XDG_ACTIVATION_TOKEN"] = request.activation_token
+    window.bring_to_front()
+
+    try:
+        if request.recording:
+            window.show_error("")
+            await host.open_recording(request.recording, reanalyzes=request.reanalyzes)
+        elif request.source.is_demo:
+            program.demo_options = request.demo
+            window.view.navigator.show(await program.fleet.open_demo())
+        elif request.source.name:
+            await _open_forwarded_cluster(request.source, program, host)
+        elif request.link:
+            window.follow_link(request.link)
+    except OSError as error:
+        window.show_error(why_no_demo(error))
+    except (ResolveError, RecordingError) as error:
+        window.show_error(str(error))
+
+
+async def _open_forwarded_cluster(source: SourceOptions, program: Program, host: WindowHost) -> None:
+    """Show the cluster that a second launch names. An open cluster keeps its settings, also during an outage.
+
+    Only explicit options change them, and only if the cluster has no working connection.
+    """
+    # The user is not at the terminal of this process, so credentials and approvals are asked for in the window.
+    try:
+        config = await resolve_cluster(
+            source, saved_clusters=program.saved_clusters, secrets=program.secrets, environment={}, prompt=_leave_empty
+        )
+    except ApprovalNeededError as error:
+        config = error.config
+
+    window = host.window
+    window.show_error("")
+    cluster = program.fleet.find(config)
+    has_options = source != SourceOptions(name=source.name)
+    if cluster is not None and not cluster.is_dead and (cluster.is_connected or not has_options):
+        window.view.navigator.show(cluster)
+        if cluster.monitor is not None and cluster.monitor.can_reconfigure:
+            window.request_approval(cluster, config.addresses)
+        if has_options:
+            window.show_error("Options ignored: this cluster is already connected. To change it, use Edit connection.")
+    elif config.lacks_login:
+        window.sign_in(config)
+    else:
+        await host.connect(config)
+
+
+async def _leave_empty(_question: Question) -> str:
+    return ""
