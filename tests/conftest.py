@@ -1,12 +1,14 @@
 """What every test shares: no display is needed, and random tests repeat unless fuzzing was asked for."""
 
+import asyncio
 import gc
 import os
 import shutil
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -17,6 +19,9 @@ from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import load_qt
 from tests.support.examples import IS_FUZZING
 from tests.support.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
+
+if TYPE_CHECKING:
+    from PySide6.QtWidgets import QApplication
 
 register_plugins()
 pytest.register_assert_rewrite("tests.core.cluster.health.outages", "tests.qt.scenes")
@@ -107,7 +112,7 @@ def _no_leaks(request: pytest.FixtureRequest) -> Iterator[None]:
     for name in ("last_value", "last_traceback", "last_exc"):  # they keep the variables of a failed test
         vars(sys).pop(name, None)
     gc.collect()
-    gc.enable()  # see `tests/qt/conftest.py`
+    gc.enable()  # see `_no_automatic_collection`
 
 
 @pytest.fixture(autouse=True)
@@ -139,3 +144,52 @@ def without_fts5(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     schema.is_supported.cache_clear()
     yield
     schema.is_supported.cache_clear()
+
+
+# Qt setup, shared by `test_acceptance.py` and `qt/`. The imports are local because all other tests run without Qt.
+
+
+def pytest_asyncio_loop_factories(item: pytest.Item) -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:
+    """Run async tests on Qt's event loop if they use `qapp`, directly or through another fixture."""
+    needs_qt = "qapp" in getattr(item, "fixturenames", ())
+    return {"qt": _qt_loop} if needs_qt else {"asyncio": asyncio.new_event_loop}
+
+
+def _qt_loop() -> asyncio.AbstractEventLoop:
+    from PySide6.QtWidgets import QApplication  # noqa: PLC0415
+
+    from helios_desktop.qt.loop import new_loop  # noqa: PLC0415
+
+    app = QApplication.instance()
+    assert isinstance(app, QApplication), "a coroutine that uses Qt's loop asks for `qapp`"
+    return new_loop(app)
+
+
+@pytest.fixture(scope="session")
+def qapp(qapp: "QApplication") -> "QApplication":
+    """Return the application with its fonts; closing a window never ends it."""
+    from helios_desktop.qt.style.theme import load_fonts  # noqa: PLC0415
+
+    load_fonts()
+    qapp.setQuitOnLastWindowClosed(False)
+    return qapp
+
+
+@pytest.fixture(autouse=True)
+def _no_automatic_collection(request: pytest.FixtureRequest) -> None:
+    """Defer garbage collection until after a GUI test: Qt crashes if another thread destroys its objects."""
+    if "qapp" in request.fixturenames or request.path.is_relative_to(Path(__file__).with_name("qt")):
+        gc.disable()
+
+
+@pytest.fixture(autouse=True)
+def _no_stray_windows(request: pytest.FixtureRequest) -> Iterator[None]:
+    if "qapp" not in request.fixturenames:
+        yield
+        return
+
+    from tests.support.qt.stray_windows import stray_windows  # noqa: PLC0415
+
+    with stray_windows(request.getfixturevalue("qapp")) as strays:
+        yield
+    assert not strays, "these were shown before they had a parent, so each flashed up as a window"

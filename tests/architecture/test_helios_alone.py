@@ -51,6 +51,6 @@ def test_launch_demo_connect_and_export_work_without_etcd_and_the_recorder(tmp_p
     for program in (("helios_desktop", "--help"), ("helios_desktop.service", "--check-config")):
         started = run("-m", *program)
         assert started.returncode == 0, started.stderr
-    tested = run("-m", "pytest", "-q", "-x", "tests/qt/app/test_main_tasks.py")
+    tested = run("-m", "pytest", "-q", "-x", "tests/test_acceptance.py")
     assert tested.returncode == 0, tested.stdout
     assert "skipped" not in tested.stdout

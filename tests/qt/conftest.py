@@ -1,8 +1,6 @@
-"""Fixtures for the tests of the window: asyncio on Qt's loop, a monitor that the test feeds, and a fake host."""
+"""Fixtures for the tests of the window: a monitor that the test feeds, and a fake host."""
 
-import asyncio
-import gc
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -11,56 +9,17 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.qt.loop import new_loop
-from helios_desktop.qt.style.theme import DARK, apply_colours, load_fonts
+from helios_desktop.qt.style.theme import DARK, apply_colours
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
-from tests.support.qt.stray_windows import stray_windows
 from tests.support.recordings import journal, written
 from tests.support.window import main_window
 
 for _wait in (QtBot.waitUntil, QtBot.waitSignal):
     assert _wait.__kwdefaults__ is not None
     _wait.__kwdefaults__["timeout"] = 60_000  # a busy machine needs more than their 5 s, and there is no setting
-
-
-def _qt_loop() -> asyncio.AbstractEventLoop:
-    app = QApplication.instance()
-    assert isinstance(app, QApplication), "a coroutine that uses Qt's loop asks for `qapp`"
-    return new_loop(app)
-
-
-def pytest_asyncio_loop_factories(item: pytest.Item) -> Mapping[str, Callable[[], asyncio.AbstractEventLoop]]:
-    """Coroutines that ask for `qapp`, in whatever way, run on Qt's loop."""
-    needs_qt = "qapp" in getattr(item, "fixturenames", ())
-    return {"qt": _qt_loop} if needs_qt else {"asyncio": asyncio.new_event_loop}
-
-
-@pytest.fixture(scope="session")
-def qapp(qapp: QApplication) -> QApplication:
-    """Return the application with its fonts; closing a window never ends it."""
-    load_fonts()
-    qapp.setQuitOnLastWindowClosed(False)
-    return qapp
-
-
-@pytest.fixture(autouse=True)
-def _no_automatic_collection() -> None:
-    """Collect cycles only after the test, in this thread: Qt crashes if another one destroys a window (`qt.loop`)."""
-    gc.disable()
-
-
-@pytest.fixture(autouse=True)
-def _no_stray_windows(request: pytest.FixtureRequest) -> Iterator[None]:
-    if "qapp" not in request.fixturenames:
-        yield
-        return
-
-    with stray_windows(request.getfixturevalue("qapp")) as strays:
-        yield
-    assert not strays, "these were shown before they had a parent, so each flashed up as a window"
 
 
 @pytest.fixture

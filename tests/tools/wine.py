@@ -11,7 +11,7 @@ _ROOT: Final = Path(__file__).parents[2]
 _SCRIPTS: Final = _ROOT / "packaging" / "windows"
 _FOLDER: Final = (_ROOT / "build" / "wine").resolve()
 _PYTHON: Final = _FOLDER / "python"
-_MAIN_TASKS: Final = ("tests/qt/app/test_main_tasks.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling|DpiAwareness")
+_ACCEPTANCE_TESTS: Final = ("tests/test_acceptance.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling|DpiAwareness")
 """Qt warns that Wine cannot scale per monitor."""
 
 
@@ -43,8 +43,8 @@ def main(arguments: tuple[str, ...]) -> None:
     The first run installs about 2 GB into build/wine.
     """
     _install()
-    main_tasks = 0 if arguments else _pytest("windows", *_MAIN_TASKS)
-    sys.exit(_pytest("offscreen", *arguments) or main_tasks)
+    acceptance_code = 0 if arguments else _pytest("windows", *_ACCEPTANCE_TESTS)
+    sys.exit(_pytest("offscreen", *arguments) or acceptance_code)
 
 
 if __name__ == "__main__":

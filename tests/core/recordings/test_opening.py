@@ -1,12 +1,12 @@
 """Opening recordings in the window: directly, or as a copy that is rebuilt from the observations."""
 
+import asyncio
 import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
 
 import pytest
-import pytest_asyncio
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
@@ -54,10 +54,10 @@ def content_of(path: Path) -> bytes:
     return path.read_bytes()
 
 
-@pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
+@pytest.fixture(scope="module")
+def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("original")
-    await recorded(folder / "a.journal")
+    asyncio.run(recorded(folder / "a.journal"))
     save(folder / "a.journal", folder / "a.helios", BEGIN_NS)
     return folder / "a.helios"
 

@@ -18,7 +18,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_system.tasks import Tasks
-from tests.qt.app.programs import Start, program_in
+from tests.support.qt.app import Start, open_window, program_in
 
 
 @pytest.fixture
@@ -32,11 +32,8 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
 @pytest.fixture
 async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
     """Give the host of its window, which is open and empty."""
-    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
-    made = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
-    made.window.show()
-    yield made
-    await made.shut_down()
+    async with open_window(qapp, program, settings, tmp_path) as host:
+        yield host
 
 
 @pytest.fixture

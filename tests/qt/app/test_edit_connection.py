@@ -21,16 +21,16 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.app.second_launch import _open_forwarded_cluster
 from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.second_launch import _open_forwarded_cluster
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.targets import make_config
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.app.programs import Start, export
 from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
+from tests.support.qt.app import Start, export
 from tests.support.qt.user import answer, choose, choose_in, click, fill, opened, scroll_and_click
 from tests.support.trust import pem_file, server_tls
 from tests.support.waiting import until

@@ -10,8 +10,8 @@ from helios_desktop.qt.app.session_restore import LastCluster, LastSession, Sess
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.qt.app.programs import Start
 from tests.support.guide_server import PASSWORD, USERNAME, guide_server
+from tests.support.qt.app import Start
 from tests.support.qt.user import click, fill, press
 from tests.support.waiting import until
 

@@ -18,8 +18,8 @@ from helios_desktop.qt.status.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.qt.app.programs import plain, timeline
 from tests.support.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
+from tests.support.qt.app import plain, timeline
 from tests.support.qt.user import click, fill, opened
 from tests.support.waiting import until
 

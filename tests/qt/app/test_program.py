@@ -13,7 +13,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
-from tests.qt.app.programs import program_in
+from tests.support.qt.app import program_in
 from tests.support.waiting import until
 
 

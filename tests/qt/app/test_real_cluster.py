@@ -18,8 +18,8 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_system.portable import IS_WINDOWS
-from tests.qt.app.programs import export, plain, timeline
 from tests.support.example_cluster import Example, running_example
+from tests.support.qt.app import export, plain, timeline
 from tests.support.waiting import until
 
 STATUS_S = 5

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
-from tests.qt.app.programs import program_in
+from tests.support.qt.app import program_in
 from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")

@@ -1,15 +1,23 @@
 """The real program on the folder of a test, without a keyring."""
 
-from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from pathlib import Path
+
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.user import click, opened
@@ -23,6 +31,20 @@ def program_in(folder: Path, secrets: Secrets | None = None) -> Program:
     saved = SavedClusters(folder)
     secrets = secrets or Secrets(lambda: None)
     return Program(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
+
+
+@asynccontextmanager
+async def open_window(
+    app: QApplication, program: Program, layout: QSettings, folder: Path
+) -> AsyncIterator[WindowHost]:
+    """Show the main window with its settings and session in `folder`, and yield its host."""
+    session = SessionRestore(program, SessionFile(folder / "last_open.json"))
+    host = WindowHost(app, program, session, layout, LiveSettings(SettingsFile(folder)), DARK)
+    host.window.show()
+    try:
+        yield host
+    finally:
+        await host.shut_down()
 
 
 def plain(text: str) -> str:

@@ -1,4 +1,8 @@
-"""What the product is for, end to end in the real window: launch, start the demo, connect, and export the timeline."""
+"""Acceptance tests: launch the app, run the demo, connect to a gateway, and export the timeline.
+
+Read these first. They drive the real window with mouse and keyboard, and talk to a gateway over real sockets.
+`GuideServer` sends the example messages from the Helios WebSocket guide.
+"""
 
 import csv
 import errno
@@ -9,6 +13,8 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.export.formats import Format
 from helios_desktop.demo.demo_cluster import DemoOptions
@@ -18,16 +24,26 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.subscriptions.toggles import TopicSwitch
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import Topic
-from tests.qt.app.programs import export, plain, timeline
 from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
+from tests.support.qt.app import export, open_window, plain, program_in, timeline
 from tests.support.qt.user import choose, click, fill, opened, press
 from tests.support.waiting import until
 
 
-def details(window: MainWindow, node: str) -> str:
-    click(window.panels.nodes.cards[node])
-    window.pacer.refresh()
-    return plain(window.panels.node.text.toPlainText())
+@pytest.fixture
+async def program(tmp_path: Path) -> AsyncIterator[Program]:
+    """Run the app's backend in a temporary folder, without a keyring."""
+    program = program_in(tmp_path)
+    yield program
+    await program.fleet.end()
+
+
+@pytest.fixture
+async def host(qapp: QApplication, program: Program, tmp_path: Path) -> AsyncIterator[WindowHost]:
+    """Open the main window, `host.window`, on its start page."""
+    layout = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
+    async with open_window(qapp, program, layout, tmp_path) as host:
+        yield host
 
 
 @pytest.fixture
@@ -43,6 +59,12 @@ async def guide(host: WindowHost) -> AsyncIterator[GuideServer]:
         click(dialog.accept_button)
         await until(lambda: window.panels.header.headline.text == "node1 is leader in term 5")
         yield server
+
+
+def details(window: MainWindow, node: str) -> str:
+    click(window.panels.nodes.cards[node])
+    window.pacer.refresh()
+    return plain(window.panels.node.text.toPlainText())
 
 
 async def push_examples(guide: GuideServer, window: MainWindow) -> None:
