@@ -5,8 +5,6 @@
 starts the demo gateway or connects to a cluster, and shuts down.
 """
 
-# ruff: noqa: PLC0415 - late imports keep --version fast, and let Ctrl-C exit without a traceback while they load
-
 import os
 import sys
 from contextlib import suppress
@@ -27,12 +25,12 @@ def main() -> int:
 
     try:
         with escaped_output():
-            from helios_desktop.core.system import environment, process
+            from helios_desktop.core.system import environment, process  # noqa: PLC0415 - keeps --version fast
 
             environment.prepare_environment()
             process.tune()
 
-            from helios_desktop.cli.main import main as run_gui_or_subcommand
+            from helios_desktop.cli.main import main as run_gui_or_subcommand  # noqa: PLC0415 - needs the setup above
 
             return run_gui_or_subcommand()
     except KeyboardInterrupt:

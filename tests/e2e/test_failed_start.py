@@ -54,6 +54,24 @@ def test_doctor_fails_if_the_loop_cannot_connect(tmp_path: Path) -> None:
     assert "its event loop fails with this Python (TypeError)" in out
 
 
+WITHOUT_LOAD_TIMEOUT = """
+import math, sys
+from helios_desktop.__main__ import main
+from helios_desktop.qt.app import screenshot
+screenshot._LOAD_TIMEOUT_S = math.inf
+sys.exit(main())
+"""
+
+
+@posix_processes
+def test_live_screenshot_does_not_wait_for_timeout(tmp_path: Path) -> None:
+    arguments = ["--demo", "--screenshot", "demo.png", "--after", "1"]
+
+    code, _out, err = run(["-c", WITHOUT_LOAD_TIMEOUT, *arguments], {}, tmp_path)
+
+    assert code == 0, err
+
+
 @posix_processes
 def test_screenshot_is_saved_but_fails_after_an_internal_error(tmp_path: Path) -> None:
     code, _out, err = run(["-c", WITH_BROKEN_LOOP, "--demo", "--screenshot", "demo.png"], {}, tmp_path)

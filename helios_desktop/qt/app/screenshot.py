@@ -40,11 +40,11 @@ async def _wait_until_loaded(window: MainWindow) -> None:
     """Wait for the panels' background reads, which can outlast `Screenshot.after_s` on a busy machine."""
     panels = window.panels
     deadline_s = time.monotonic() + _LOAD_TIMEOUT_S
-    while time.monotonic() < deadline_s:
+    for part in (window.view, panels.timeline, panels.charts):
+        # Refresh only once per part: with a live cluster, every refresh starts another read.
         window.pacer.refresh()
-        if not (window.view.is_loading or panels.charts.is_loading or panels.timeline.is_loading):
-            return
-        await asyncio.sleep(0.1)
+        while part.is_loading and time.monotonic() < deadline_s:  # noqa: ASYNC110 - there is no signal to wait for
+            await asyncio.sleep(0.05)
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:
