@@ -13,6 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, ChunkHeader, inflate, numbered
+from helios_desktop.core.journal.database import check_types
 from helios_desktop.core.journal.events import insert_events
 from helios_desktop.core.journal.notes import COLUMNS, Note, put
 from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReader, RunRow
@@ -255,7 +256,7 @@ def insert_part(
         if join is None:
             run = _begin_run(connection, part)
         else:
-            stored_samples, fold = checkpoint_row
+            stored_samples, fold = check_types(tuple[bytes, int], checkpoint_row)
             states, samples = join(upgrade_samples(inflate(stored_samples), fold))
             part = dataclasses.replace(part, states=states)
             execute("UPDATE checkpoint SET samples = ? WHERE seq = ?", (compress(samples), next_seq - 1))

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 from copy import deepcopy
-from typing import Final
+from typing import Annotated, Final
 
 import msgspec
 
@@ -12,6 +12,8 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE, STATUS_PERIOD_N
 from helios_desktop.core.sources.readers import READERS
 from helios_protocol.topics import Topic
 
+_Baseline = Annotated[list[float], msgspec.Meta(max_length=1_000)]
+"""Baseline latencies. The limit keeps a malicious checkpoint from growing during its migration."""
 _OBSERVER_GROUPS: Final = {
     "connection": (
         "phase",
@@ -124,7 +126,8 @@ def _add_latency_intervals(state: JsonObject) -> None:
     for observer in state["observers"].values():
         for level in observer.get("latency_levels", {}).values():
             if not level.get("intervals_ns"):
-                level["intervals_ns"] = [STATUS_PERIOD_NS] * len(level["usual_ms"])
+                baseline_ms = msgspec.convert(level["usual_ms"], _Baseline)
+                level["intervals_ns"] = [STATUS_PERIOD_NS] * len(baseline_ms)
 
 
 def _add_new_topics(state: JsonObject) -> None:

@@ -4,7 +4,14 @@ import json
 
 import pytest
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, MAX_STATE_BYTES, CheckpointError, restore, store
+from helios_desktop.core.cluster.checkpoint import (
+    FOLD_VERSION,
+    MAX_STATE_BYTES,
+    CheckpointError,
+    restore,
+    restore_roles,
+    store,
+)
 from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
 from helios_desktop.core.migrations.state import upgrade_state
 from helios_desktop.core.model.compression import decompress
@@ -39,6 +46,21 @@ def test_latency_intervals_are_added(current_json: bytes) -> None:
     (level,) = restore(packed(state), 86).observers[name].latency_levels.values()
 
     assert level.intervals_ns == (STATUS_PERIOD_NS, STATUS_PERIOD_NS)
+
+
+def test_oversized_baseline_is_rejected(current_json: bytes) -> None:
+    state = json.loads(current_json)
+    observer = next(iter(state["observers"].values()))
+    observer["latency_levels"] = {"append_entries": {"usual_ms": list(range(2_000))}}
+
+    with pytest.raises(CheckpointError, match="length"):
+        restore(packed(state), 86)
+
+
+def test_roles_survive_unknown_layout(current_json: bytes) -> None:
+    stored = packed(json.loads(current_json) | {"observers": {"a": {}}})
+
+    assert restore_roles(stored, FOLD_VERSION + 1) == three_live().state.role_spans
 
 
 @pytest.mark.parametrize("fold_version", [1, FOLD_VERSION + 1])
